@@ -10,14 +10,13 @@ use parking_lot::Mutex;
 use session_core::ManualClock;
 use session_core::store::record::Revision;
 use session_core::store::{Clock, Timestamp};
-use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::net::stream;
+use crate::net::stream::{self, Listener};
 use crate::net::{
     ClusterTerms, Frame, FrameRejected, LocalNode, Mesh, MeshHandler, NodeName, Peer, Refusal,
-    Security,
+    Search, Security,
 };
 use crate::wire::Protocol;
 
@@ -46,6 +45,20 @@ impl MeshHandler for Recorder {
     fn admit(&self, _: &Peer) -> Result<(), Refusal> {
         self.refuses.lock().map_or(Ok(()), Err)
     }
+
+    fn search(&self, _: SocketAddr) -> Option<Search> {
+        None
+    }
+
+    fn is_sought(&self, _: &Peer, _: &Search) -> bool {
+        true
+    }
+
+    fn rival_start(&self, _: &Peer) -> Option<Timestamp> {
+        None
+    }
+
+    fn outranked(&self, _: Timestamp) {}
 
     fn peer_found(&self, _: &Peer) {
         let on_found = self.on_found.lock().take();
@@ -120,7 +133,7 @@ impl Node {
         Self::on(any_port(), change)
     }
 
-    pub(crate) fn on(listener: TcpListener, change: impl FnOnce(&mut LocalNode)) -> Self {
+    pub(crate) fn on(listener: Listener, change: impl FnOnce(&mut LocalNode)) -> Self {
         let clock = ManualClock::default();
         let addr = listener.local_addr().unwrap();
         let node = NodeName::new(&addr.to_string()).unwrap();
@@ -212,7 +225,7 @@ pub(crate) async fn linked(one: Security, two: Security) -> (Node, Node) {
     (one, two)
 }
 
-pub(crate) fn any_port() -> TcpListener {
+pub(crate) fn any_port() -> Listener {
     stream::listen("127.0.0.1:0".parse().unwrap()).unwrap()
 }
 
