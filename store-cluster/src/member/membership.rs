@@ -219,7 +219,11 @@ impl Membership {
         let changes = self.roster.lock().set_live(&live);
         self.report(changes);
 
+        // Without its link, a closed port would be forgotten, and the node would count as up again.
         let mut addrs = self.roster.lock().addrs();
+        let members = self.foca.iter_members().map(|member| &member.id().peer);
+        let admitted = members.filter(|peer| self.roster.lock().admit(peer).is_ok());
+        addrs.extend(admitted.map(|peer| peer.addr));
         addrs.extend(self.seeds.addrs());
         addrs.remove(&self.mesh.local.peer.addr);
         // Close the link to a replaced run whose process still lives. Otherwise the protocol would

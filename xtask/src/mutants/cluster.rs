@@ -1,8 +1,8 @@
-//! The mutations of the cluster's replica, which its simulation must catch.
+//! The mutations of the cluster, which its simulations must catch.
 
 use super::Mutation;
 
-pub(super) const MUTATIONS: [Mutation; 20] = [
+pub(super) const MUTATIONS: [Mutation; 43] = [
     Mutation {
         wrong: "a tombstone is removed before every node has it",
         file: "replica/gc.rs",
@@ -137,5 +137,144 @@ pub(super) const MUTATIONS: [Mutation; 20] = [
         instead: "self.secrets.changed(after.slots(), stamp.writer); \
                   if BROKEN && let Some(new) = part.secrets.list.last_mut() \
                   && new.issued > self.secrets.latest() { new.issued = new.issued.max(stamp); }",
+    },
+    // The simulation of whole nodes catches the rest.
+    Mutation {
+        wrong: "a restarted node knows nothing of lost nodes",
+        file: "member/roster.rs",
+        line: "if self.is_present(&peer.node) || self.admit(peer).is_err() {",
+        instead: "if BROKEN || self.is_present(&peer.node) || self.admit(peer).is_err() {",
+    },
+    Mutation {
+        wrong: "a restarted node admits a run that was forgotten",
+        file: "member/roster.rs",
+        line: "self.barred.merge(&briefing.barred)",
+        instead: "!BROKEN && self.barred.merge(&briefing.barred)",
+    },
+    Mutation {
+        wrong: "lost nodes keep their slots when a new node needs one",
+        file: "member/roster.rs",
+        line: "entry.absence >= LOST",
+        instead: "!BROKEN && entry.absence >= LOST",
+    },
+    Mutation {
+        wrong: "all lost nodes are dialled",
+        file: "member/roster.rs",
+        line: "+ MAX_DIALLED",
+        instead: "+ if BROKEN { MAX_NODES } else { MAX_DIALLED }",
+    },
+    Mutation {
+        wrong: "the status does not name a lost node",
+        file: "member/roster.rs",
+        line: "entry.absence >= LONG_LOST",
+        instead: "!BROKEN && entry.absence >= LONG_LOST",
+    },
+    Mutation {
+        wrong: "sessions are removed by the wall clock",
+        file: "replica/gc.rs",
+        line: "let wall = self.safe_time(now);",
+        instead: "let wall = if BROKEN { now.wall } else { self.safe_time(now) };",
+    },
+    Mutation {
+        wrong: "arriving sessions are ignored by the wall clock",
+        file: "replica/merge.rs",
+        line: "let safe_time = self.safe_time(now);",
+        instead: "let safe_time = if BROKEN { now.wall } else { self.safe_time(now) };",
+    },
+    Mutation {
+        wrong: "the steady clock follows a jump with which no other node agrees",
+        file: "replica/steady.rs",
+        line: "if !is_agreed {",
+        instead: "if !BROKEN && !is_agreed {",
+    },
+    Mutation {
+        wrong: "a joining node trusts its own wall clock",
+        file: "replica/steady.rs",
+        line: "if !self.is_ready {",
+        instead: "if !BROKEN && !self.is_ready {",
+    },
+    Mutation {
+        wrong: "a session is absent as soon as the wall clock says so",
+        file: "replica/calls.rs",
+        line: "self.safe_time(now) >= packed.record.deadline()",
+        instead: "(if BROKEN { now.wall } else { self.safe_time(now) }) >= packed.record.deadline()",
+    },
+    Mutation {
+        wrong: "a sign-out spares a session that a jump of the clock has made expire",
+        file: "replica/calls.rs",
+        line: "record.is_live(self.safe_time(now))",
+        instead: "record.is_live(if BROKEN { now.wall } else { self.safe_time(now) })",
+    },
+    Mutation {
+        wrong: "a fence expires by a clock that is far behind",
+        file: "replica/sign_in.rs",
+        line: "now.wall.max(self.steady_time(now))",
+        instead: "if BROKEN { now.wall } else { now.wall.max(self.steady_time(now)) }",
+    },
+    Mutation {
+        wrong: "the hybrid clock follows any jump of the wall clock",
+        file: "replica/clock.rs",
+        line: "now.min(self.limit)",
+        instead: "(if BROKEN { now } else { now.min(self.limit) })",
+    },
+    Mutation {
+        wrong: "the hybrid clock follows the wall clock at boot",
+        file: "replica/mod.rs",
+        line: "if self.is_ready {",
+        instead: "if BROKEN || self.is_ready {",
+    },
+    Mutation {
+        wrong: "a node accepts a call that is meant for another",
+        file: "node/introductions.rs",
+        line: "is_acquainted || is_restarted",
+        instead: "BROKEN || is_acquainted || is_restarted",
+    },
+    Mutation {
+        wrong: "a namesake of another cluster counts as a restart",
+        file: "node/introductions.rs",
+        line: "self.seeds.are_among(own.addr, &search.addrs)",
+        instead: "(BROKEN || self.seeds.are_among(own.addr, &search.addrs))",
+    },
+    Mutation {
+        wrong: "nothing is relayed around a missing link",
+        file: "replica/relay.rs",
+        line: "link.relay.asked != missing",
+        instead: "!BROKEN && link.relay.asked != missing",
+    },
+    Mutation {
+        wrong: "a node behind a closed port is not waited for although a relay reaches it",
+        file: "replica/relay.rs",
+        line: "link.relay.reaches.contains(&peer)",
+        instead: "!BROKEN && link.relay.reaches.contains(&peer)",
+    },
+    Mutation {
+        wrong: "a missing link is not reported",
+        file: "replica/relay.rs",
+        line: "!has_status ||",
+        instead: "!BROKEN && !has_status ||",
+    },
+    Mutation {
+        wrong: "a link that is stuck is not reported",
+        file: "replica/relay.rs",
+        line: "self.known.get(origin).unwrap_or(&0) < seq",
+        instead: "!BROKEN && self.known.get(origin).unwrap_or(&0) < seq",
+    },
+    Mutation {
+        wrong: "a start time stays wrong when the clock is corrected",
+        file: "net/start_time.rs",
+        line: "if forward.max(back) > tolerance {",
+        instead: "if !BROKEN && forward.max(back) > tolerance {",
+    },
+    Mutation {
+        wrong: "a run that claims a start in the future locks its successors out",
+        file: "node/driver.rs",
+        line: "if !*self.is_ready.borrow() {",
+        instead: "if !BROKEN && !*self.is_ready.borrow() {",
+    },
+    Mutation {
+        wrong: "the membership protocol keeps a start time that was corrected",
+        file: "member/membership.rs",
+        line: "if own != self.foca.identity().peer",
+        instead: "if !BROKEN && own != self.foca.identity().peer",
     },
 ];

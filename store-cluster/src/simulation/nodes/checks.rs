@@ -1,6 +1,7 @@
 //! The promises of a cluster, and the operator's steps after a fault.
 
 use futures_util::FutureExt;
+use session_core::Clock;
 use session_core::store::{Freshness, LoadOutcome, SessionId, SessionStore, Status, StoreStatus};
 
 use super::world::{PRODUCTION, Verdict, World};
@@ -129,7 +130,8 @@ impl World {
 
     /// Checks that lost nodes take no more than their slots, and that only a few are dialled.
     pub(super) fn check_bounded(&mut self) -> Verdict {
-        self.wait(SETTLE);
+        // The membership protocol declares about one node a second down.
+        self.wait(2 * RECOVERY);
         self.network.lock().dials = 0;
         self.wait(10);
 
@@ -248,7 +250,21 @@ impl World {
                 self.check_answer(machine, *id, &self.copy_of(machine, *id))?;
             }
         }
+        self.check_starts()?;
         self.check_apart()
+    }
+
+    /// Checks that no node claims to start in the future: released nodes would lock its name out.
+    fn check_starts(&self) -> Verdict {
+        let machine = self.members[0];
+        let now = self.machines[machine].clock.now();
+        let members = self.inspect(machine, ClusterStore::members);
+        match members.iter().find(|member| member.started_at > now) {
+            Some(member) if !self.have_clocks_conspired => {
+                Err(format!("{} has not corrected its start", member.node))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Checks that the second cluster has nothing of the first.

@@ -103,10 +103,10 @@ impl World {
         let next = self.machines[self.members[(position + 1) % self.members.len()]].addr;
 
         match event {
-            Event::Restart => _ = self.restart(machine),
+            Event::Restart => self.restart(machine)?,
             Event::Kill => self.kill(machine),
-            Event::Replace => self.replace(position),
-            Event::Add if self.members.len() < 5 => _ = self.add(),
+            Event::Replace => self.replace(position)?,
+            Event::Add if self.members.len() < 5 => self.add()?,
             Event::Remove if self.members.len() > 2 => {
                 self.stop(machine);
                 self.members.remove(position);
@@ -138,11 +138,11 @@ impl World {
                 self.set_clocks(&[machine], offset);
                 self.end(lasts, |world| world.set_clocks(&[machine], 0))?;
             }
-            Event::BootWithClock(offset) => self.boot_with_clocks(machine, &[machine], offset),
+            Event::BootWithClock(offset) => self.boot_with_clocks(machine, &[machine], offset)?,
             Event::BootWithAllClocks(offset) => {
-                self.boot_with_clocks(machine, &self.members.clone(), offset);
+                self.boot_with_clocks(machine, &self.members.clone(), offset)?;
             }
-            Event::Staging { is_namesake } => self.start_staging(position, is_namesake),
+            Event::Staging { is_namesake } => self.start_staging(position, is_namesake)?,
             Event::Crashes(count) => self.crash_newcomers(count)?,
         }
         Ok(())
@@ -162,21 +162,34 @@ impl World {
         for machine in machines {
             self.machines[*machine].clock.set_offset(offset);
         }
+        let clocks = self.machines.iter().map(|machine| machine.clock.offset());
+        self.have_clocks_conspired |= clocks.filter(|offset| *offset > 0).count() > 1;
         self.write_off();
     }
 
-    /// Starts a node, and returns true if it becomes ready in time.
-    fn launch(&mut self, machine: usize) -> bool {
-        self.start(machine);
-        self.wait_until(PATIENCE, |world| world.is_serving(machine))
+    /// Waits until a node is ready, which only a fault may prevent.
+    fn await_ready(&mut self, machine: usize) -> Verdict {
+        if self.wait_until(PATIENCE, |world| world.is_serving(machine)) || self.has_fault() {
+            return Ok(());
+        }
+        let obstacles = self.inspect(machine, ClusterStore::obstacles);
+        let name = &self.machines[machine].name;
+        Err(format!(
+            "{name} cannot join a healthy cluster: {obstacles:?}"
+        ))
     }
 
-    fn restart(&mut self, machine: usize) -> bool {
+    fn launch(&mut self, machine: usize) -> Verdict {
+        self.start(machine);
+        self.await_ready(machine)
+    }
+
+    fn restart(&mut self, machine: usize) -> Verdict {
         self.stop(machine);
         self.launch(machine)
     }
 
-    fn add(&mut self) -> bool {
+    fn add(&mut self) -> Verdict {
         let machine = self.add_machine();
         self.members.push(machine);
         self.launch(machine)
@@ -201,7 +214,7 @@ impl World {
         }
     }
 
-    fn replace(&mut self, position: usize) {
+    fn replace(&mut self, position: usize) -> Verdict {
         let old = self.members[position];
         if self.is_reachable(old) {
             self.destroy(old);
@@ -211,7 +224,7 @@ impl World {
         let new = self.add_machine();
         self.machines[new].name = self.machines[old].name.clone();
         self.members[position] = new;
-        self.launch(new);
+        self.launch(new)
     }
 
     fn forget(&mut self, machine: usize) {
@@ -248,7 +261,8 @@ impl World {
                 machine = self.add_machine();
                 self.members[position] = machine;
             }
-            if !self.launch(machine) {
+            self.launch(machine)?;
+            if !self.is_serving(machine) {
                 break;
             }
             self.check_ends()?;
@@ -256,23 +270,23 @@ impl World {
         Ok(())
     }
 
-    fn boot_with_clocks(&mut self, machine: usize, wrong: &[usize], offset: i64) {
+    fn boot_with_clocks(&mut self, machine: usize, wrong: &[usize], offset: i64) -> Verdict {
         self.stop(machine);
         self.set_clocks(wrong, offset);
         self.start(machine);
         self.wait(MOMENT);
 
         self.set_clocks(wrong, 0);
-        self.wait_until(PATIENCE, |world| world.is_serving(machine));
-        self.restart(machine);
+        self.await_ready(machine)?;
+        self.restart(machine)
     }
 
-    fn start_staging(&mut self, position: usize, is_namesake: bool) {
+    fn start_staging(&mut self, position: usize, is_namesake: bool) -> Verdict {
         let lost = self.members[position];
         let addr = self.machines[lost].addr;
         self.destroy(lost);
         self.members.remove(position);
-        self.add();
+        self.add()?;
 
         // A node trusts its seeds, and a suspended one does not learn that the DNS has changed.
         let is_freed = |world: &Self| {
@@ -281,7 +295,7 @@ impl World {
             seeds.all(|seeds| !seeds.contains(&addr))
         };
         if !self.wait_until(PATIENCE, is_freed) {
-            return;
+            return Ok(());
         }
 
         let heir = self.add_machine();
@@ -293,13 +307,12 @@ impl World {
             self.machines[machine].seed = STAGING;
             self.start(machine);
         }
+        Ok(())
     }
 
     fn crash_newcomers(&mut self, count: usize) -> Verdict {
-        for crashed in 0..count {
-            if !self.add() {
-                return Err(format!("no node can join after {crashed} crashes"));
-            }
+        for _ in 0..count {
+            self.add()?;
             let machine = self.members.pop().unwrap();
             self.kill(machine);
         }

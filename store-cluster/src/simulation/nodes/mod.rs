@@ -108,18 +108,21 @@ fn play_all(stories: impl IntoIterator<Item = Story>) {
     assert_eq!(failed, 0);
 }
 
-/// Each of these has failed once. Together they catch the mutants of `cargo xtask mutants`.
+/// Each of these needs a precaution of its own, which a mutant of `cargo xtask mutants` removes.
 #[test]
 fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
     let cut_off = (Event::CutOff(Lasts::Long), 2);
     let update = (Event::Update, 0);
     let redeploy = (Event::Redeploy, 0);
+    let ahead = Event::SetClock(HOUR, Lasts::Long);
     let stories: &[&[_]] = &[
         &[cut_off, update],
         &[(Event::Suspend(Lasts::Long), 2), redeploy],
         &[cut_off, (Event::Forget, 2), update],
         &[(Event::SetClock(HOUR, Lasts::Moment), 2)],
-        &[(Event::SetClock(HOUR, Lasts::Long), 2)],
+        &[(ahead, 2)],
+        &[(ahead, 0), (ahead, 1), (Event::Restart, 0)],
+        &[(Event::SetClock(-YEARS, Lasts::Long), 2)],
         &[(Event::SetClock(YEARS, Lasts::Moment), 2)],
         &[(Event::Staging { is_namesake: false }, 2)],
         &[(Event::Staging { is_namesake: true }, 2)],

@@ -119,7 +119,7 @@ impl World {
         let subject = self.accounts[account].subject.clone();
         self.ledger.get(id).may_be_over = true;
 
-        let is_everywhere = self.rng.u8(..4) == 0;
+        let is_everywhere = account % 2 == 1;
         let outcome: Result<(), StoreError> = self.call(machine, |store| async move {
             if is_everywhere {
                 store.revoke(&subject, None).await.map(drop)

@@ -86,6 +86,8 @@ pub(super) struct World {
     pub(super) members: Vec<usize>,
     pub(super) ledger: Ledger,
     pub(super) accounts: Vec<Account>,
+    /// True once two clocks have been ahead together, and may have agreed on a wrong start time.
+    pub(super) have_clocks_conspired: bool,
     elapsed: Arc<AtomicU64>,
 }
 
@@ -104,6 +106,7 @@ impl World {
             members: Vec::new(),
             ledger: Ledger::default(),
             accounts: Vec::new(),
+            have_clocks_conspired: false,
             elapsed: Arc::default(),
         }
     }
