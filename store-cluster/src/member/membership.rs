@@ -128,7 +128,12 @@ impl Membership {
     fn handle(&mut self, event: Event) {
         match event {
             Event::Datagram(datagram) => {
+                let before = self.foca.num_members();
                 log_error(self.foca.handle_data(&datagram, &mut self.runtime));
+                // A new member must be in the roster before it is dialled.
+                if self.foca.num_members() > before {
+                    self.update();
+                }
             }
             Event::Found(peer) => self.add_found(peer),
             Event::Left(peer) => {
@@ -155,6 +160,14 @@ impl Membership {
 
     /// Adds a peer that was just reached to the roster, and announces this node to it.
     fn add_found(&mut self, found: Peer) {
+        // This run may have corrected its start time to be accepted.
+        let own = self.mesh.peer();
+        if own != self.foca.identity().peer
+            && let Some(identity) = self.foca.identity().next(own)
+        {
+            log_error(self.foca.change_identity(identity, &mut self.runtime));
+        }
+
         let changes = self.roster.lock().found(&found);
         for (peer, presence) in changes {
             if presence == Presence::Down {
@@ -206,7 +219,11 @@ impl Membership {
         let changes = self.roster.lock().set_live(&live);
         self.report(changes);
 
+        // Without its link, a closed port would be forgotten, and the node would count as up again.
         let mut addrs = self.roster.lock().addrs();
+        let members = self.foca.iter_members().map(|member| &member.id().peer);
+        let admitted = members.filter(|peer| self.roster.lock().admit(peer).is_ok());
+        addrs.extend(admitted.map(|peer| peer.addr));
         addrs.extend(self.seeds.addrs());
         addrs.remove(&self.mesh.local.peer.addr);
         // Close the link to a replaced run whose process still lives. Otherwise the protocol would
@@ -227,7 +244,7 @@ impl Membership {
 
         self.updates_alone += 1;
         if self.updates_alone.is_multiple_of(CONTACT_WHEN_ALONE) {
-            for (peer, _) in self.roster.lock().present() {
+            for peer in self.roster.lock().dialled() {
                 let member = Member::new(peer.clone());
                 log_error(self.foca.announce(member, &mut self.runtime));
             }

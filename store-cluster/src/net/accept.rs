@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -19,7 +18,7 @@ use super::frame::{self, Frame, FrameReader, kind};
 use super::handshake::{Channel, HANDSHAKE_TIMEOUT, Handshake, Refusal};
 use super::link::Link;
 use super::mesh::{MAX_NODES, Mesh, MeshHandler};
-use super::stream::{self, Stream};
+use super::stream::{self, Listener, Stream};
 use crate::wire::Protocol;
 
 /// The maximum number of connections whose handshake is not complete.
@@ -30,7 +29,7 @@ const MAX_CONNECTIONS: usize = MAX_HANDSHAKES + 4 * MAX_NODES;
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 /// Accepts connections for as long as the node runs.
-pub(super) async fn run(mesh: &Arc<Mesh>, listener: TcpListener, handler: &Arc<dyn MeshHandler>) {
+pub(super) async fn run(mesh: &Arc<Mesh>, mut listener: Listener, handler: &Arc<dyn MeshHandler>) {
     let handshakes = Arc::new(Semaphore::new(MAX_HANDSHAKES));
     let mut tasks = JoinSet::new();
     loop {
@@ -84,7 +83,7 @@ fn refuse(mesh: &Mesh, addr: SocketAddr, refusal: Refusal) {
 async fn accept(
     mesh: &Arc<Mesh>,
     handler: &dyn MeshHandler,
-    tcp: TcpStream,
+    tcp: Stream,
     addr: SocketAddr,
 ) -> Option<(Arc<Link>, Established)> {
     let stream = secure(mesh, tcp, addr).await?;
@@ -95,18 +94,25 @@ async fn accept(
     let theirs = Handshake::from_frame(&first);
     // The level says which reasons for a refusal the peer understands. 0 is the lowest.
     let level = theirs.as_ref().map_or(0, |theirs| theirs.level);
+    let rival_start = theirs
+        .as_ref()
+        .and_then(|theirs| handler.rival_start(&theirs.peer));
     let negotiated = negotiate(mesh, handler, theirs);
 
     // A refused peer is sent the reason, so that it appears in that peer's log, too.
     let mut out = Vec::new();
     match &negotiated {
         Ok((_, theirs, _)) => {
-            let own = mesh.local.handshake(theirs.channel).encode();
+            let own = mesh.handshake(theirs.channel).encode();
             frame::append(&mut out, kind::HANDSHAKE, &own);
         }
         Err(refusal) => {
             refuse(mesh, addr, *refusal);
-            frame::append(&mut out, kind::REFUSAL, &[refusal.code_for(level)]);
+            let mut body = vec![refusal.code_for(level)];
+            if let Some(start) = rival_start.filter(|_| *refusal == Refusal::Retired) {
+                body.extend_from_slice(&start.as_millis().to_be_bytes());
+            }
+            frame::append(&mut out, kind::REFUSAL, &body);
         }
     }
     let stream = frames.stream();
@@ -133,7 +139,7 @@ async fn accept(
 }
 
 /// Secures an incoming connection. A failure is counted and logged.
-async fn secure(mesh: &Mesh, tcp: TcpStream, addr: SocketAddr) -> Option<Stream> {
+async fn secure(mesh: &Mesh, tcp: Stream, addr: SocketAddr) -> Option<Stream> {
     match stream::accept(tcp, &mesh.local.security).await {
         Ok(stream) => Some(stream),
         Err(error) => {
@@ -174,9 +180,17 @@ fn negotiate(
     theirs: Option<Handshake>,
 ) -> Result<(Arc<Link>, Handshake, Protocol), Refusal> {
     let theirs = theirs.ok_or(Refusal::Malformed)?;
-    let own = mesh.local.handshake(theirs.channel);
+    // This comes first: a stranger must not be told that a namesake has replaced it.
+    if let Some(search) = &theirs.search
+        && !handler.is_sought(&theirs.peer, search)
+    {
+        return Err(Refusal::Cluster);
+    }
+
+    let own = mesh.handshake(theirs.channel);
     let protocol = own.negotiate(&theirs, mesh.local.clock.now())?;
     handler.admit(&theirs.peer)?;
     let link = mesh.link_to(theirs.peer.addr)?;
+    mesh.start_time.fix();
     Ok((link, theirs, protocol))
 }
