@@ -13,16 +13,18 @@ pub(super) const SETTLE: u64 = 12;
 /// The seconds in which a cluster must recover once the world is healthy.
 const RECOVERY: u64 = 60;
 
+/// Returns a node's own copy of a session, if that is live by the node's clock.
+pub(super) fn copy_in(store: &ClusterStore, id: SessionId) -> LoadOutcome {
+    store.node().step(|replica, now, _| {
+        let record = replica.record_of(id);
+        let live = record.filter(|record| record.is_live(now.wall));
+        live.cloned().map_or(LoadOutcome::Absent, LoadOutcome::Live)
+    })
+}
+
 impl World {
-    /// Returns a node's own copy of a session, if that is live by the node's clock.
     fn copy_of(&self, machine: usize, id: SessionId) -> LoadOutcome {
-        self.inspect(machine, |store| {
-            store.node().step(|replica, now, _| {
-                let record = replica.record_of(id);
-                let live = record.filter(|record| record.is_live(now.wall));
-                live.cloned().map_or(LoadOutcome::Absent, LoadOutcome::Live)
-            })
-        })
+        self.inspect(machine, |store| copy_in(store, id))
     }
 
     /// Checks a node's answer about a session against the ledger.
@@ -70,8 +72,13 @@ impl World {
     }
 
     /// Checks that a sign-out is confirmed if all nodes can be reached, directly or through a
-    /// third, and that a confirmed one is on all that can.
-    pub(super) fn check_sign_out(&self, at: usize, id: SessionId, is_confirmed: bool) -> Verdict {
+    /// third, and that none of those that can is among the `holders` of a confirmed one.
+    pub(super) fn check_sign_out(
+        &self,
+        at: usize,
+        holders: &[usize],
+        is_confirmed: bool,
+    ) -> Verdict {
         let mut healthy = self.serving();
         healthy.retain(|machine| !self.is_narrow(*machine));
         let mut reached = healthy.clone();
@@ -84,8 +91,7 @@ impl World {
         if !is_confirmed && reached.len() == self.members.len() {
             return Err(format!("{name} reaches all, and confirms no sign-out"));
         }
-        let serves = |machine: &&usize| matches!(self.copy_of(**machine, id), LoadOutcome::Live(_));
-        match reached.iter().find(serves) {
+        match reached.iter().find(|other| holders.contains(other)) {
             Some(other) if is_confirmed => {
                 let other = &self.machines[*other].name;
                 Err(format!("{name} has confirmed an end that {other} lacks"))
@@ -118,7 +124,12 @@ impl World {
                         && self.is_narrow(machine)
                         && self.have_path(machine, *other)
                 });
-                if (is_stuck || !member.is_linked) && !names(&status, &member.node) {
+
+                // A link that is stuck in the other direction closes and opens again and again.
+                let is_flapping =
+                    member.is_up && self.network.lock().narrow.contains(&member.address);
+                let is_missing = !member.is_linked && !is_flapping;
+                if (is_stuck || is_missing) && !names(&status, &member.node) {
                     let name = &self.machines[machine].name;
                     let warnings = &status.warnings;
                     return Err(format!("{name} is silent about {member:?}: {warnings:?}"));

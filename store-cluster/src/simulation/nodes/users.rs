@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
-    Change, Freshness, NewRecord, Remember, SessionId, SessionStore, Sharding, SignInOutcome,
-    StoreError, Subject,
+    Change, Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Sharding,
+    SignInOutcome, Subject,
 };
 use session_core::{JsonText, Timeouts};
 
+use super::checks::copy_in;
 use super::events::HOUR;
 use super::world::{Verdict, World};
+use crate::ClusterStore;
 use crate::simulation::ledger::Acked;
 use crate::state::Incarnation;
 
@@ -120,12 +122,25 @@ impl World {
         self.ledger.get(id).may_be_over = true;
 
         let is_everywhere = account % 2 == 1;
-        let outcome: Result<(), StoreError> = self.call(machine, |store| async move {
-            if is_everywhere {
+        let stores: Vec<_> = self
+            .serving()
+            .into_iter()
+            .map(|other| (other, self.inspect(other, ClusterStore::clone)))
+            .collect();
+        let (outcome, holders) = self.call(machine, |store| async move {
+            let outcome = if is_everywhere {
                 store.revoke(&subject, None).await.map(drop)
             } else {
                 store.delete(id, Remember::Id).await.map(drop)
-            }
+            };
+
+            // Look at once: the end may reach the others a moment later.
+            let holders: Vec<_> = stores
+                .iter()
+                .filter(|(_, store)| matches!(copy_in(store, id), LoadOutcome::Live(_)))
+                .map(|(other, _)| *other)
+                .collect();
+            (outcome, holders)
         });
 
         if outcome.is_ok() {
@@ -133,7 +148,7 @@ impl World {
             self.accounts[account].signed_out = Some(self.last_operation(machine));
         }
         if is_settled {
-            self.check_sign_out(machine, id, outcome.is_ok())?;
+            self.check_sign_out(machine, &holders, outcome.is_ok())?;
         }
         Ok(())
     }
