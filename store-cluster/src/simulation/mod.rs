@@ -29,8 +29,8 @@ use self::plan::{Plan, env_number};
 use self::world::{Event, REST_TIMEOUT, START_UP, World};
 
 /// The number of seeds, unless `CLUSTER_SEEDS` is set. They find every fault of
-/// `cargo xtask mutants`, the rarest with seed 115.
-const SEEDS: u64 = 130;
+/// `cargo xtask mutants`, the rarest with seed 141.
+const SEEDS: u64 = 145;
 
 /// The result of a run.
 #[derive(Debug, Default)]
