@@ -1,4 +1,5 @@
-//! The application moves from the middleware of actix-session to the bridge while people use it.
+//! The application moves from the middleware of actix-session to the bridge while people use it,
+//! and back again as `docs/from-actix-session.md` says.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -111,4 +112,63 @@ async fn two_visitors_with_the_same_entries_in_their_cookies_never_share_a_sessi
         let alice = after_steps(&app, "login:alice").await;
         assert_eq!(alice.at(&server).run("user").await, "alice");
     }
+}
+
+#[actix_web::test]
+async fn going_back_with_a_new_key_undoes_no_sign_out() {
+    async fn with_store<S>(old: impl Fn() -> S, security: CookieContentSecurity, cookie: OldCookie)
+    where
+        S: SessionStore + Send + Sync + 'static,
+    {
+        let app = before(old(), security).await;
+        let alice = after_steps(&app, "login:alice").await;
+        let bob = after_steps(&app, "login:bob").await;
+
+        // Alice signs out after her session has moved. Bob's never moves.
+        let (sessions, [server, _]) = after(&old, cookie).await;
+        assert_eq!(alice.at(&server).run("user,logout").await, "alice");
+        sessions.sign_out("bob").await.unwrap();
+
+        let builder = actix_session_0_11::SessionMiddleware::builder(old(), Key::from(&[8; 64]));
+        let going_back = unbridged(builder.cookie_content_security(security).build()).await;
+        for (copy, user) in [(alice, "alice"), (bob, "bob")] {
+            // The reason for the guide's step: the legacy store has heard of neither sign-out.
+            assert_eq!(copy.at(&app).run("user").await, user);
+
+            let mut browser = copy.at(&going_back);
+            assert_eq!(browser.run("user").await, "");
+            browser.run("login:carol").await;
+            assert_eq!(browser.run("user").await, "carol");
+        }
+    }
+
+    for (security, cookie) in [
+        (Private, OldCookie::private("id", key())),
+        (Signed, OldCookie::signed("id", key())),
+    ] {
+        let old = TheirStore::default();
+        with_store(|| old.clone(), security, cookie.clone()).await;
+        with_store(CookieSessionStore::default, security, cookie).await;
+    }
+}
+
+#[actix_web::test]
+async fn switching_again_with_a_new_store_undoes_no_sign_out() {
+    let old = TheirStore::default();
+    let going_back = before(old.clone(), Private).await;
+    let (_, [first, _]) = after(|| old.clone(), OldCookie::private("id", key())).await;
+
+    // Both browsers keep the cookies of the bridge while the old program runs.
+    let mut alice = after_steps(&first, "login:alice").await.at(&going_back);
+    alice.run("login:alice").await;
+    alice.run("logout").await;
+    let mut bob = after_steps(&first, "login:bob").await.at(&going_back);
+    bob.run("login:bob").await;
+
+    // The reason for the guide's step: our first store has not heard of the sign-out.
+    assert_eq!(alice.at(&first).run("user").await, "alice");
+
+    let (_, [second, _]) = after(|| old.clone(), OldCookie::private("id", key())).await;
+    assert_eq!(alice.at(&second).run("user").await, "");
+    assert_eq!(bob.at(&second).run("user").await, "bob");
 }

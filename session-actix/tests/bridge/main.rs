@@ -6,7 +6,13 @@
     reason = "a test stops where something is not as it must be"
 )]
 
+// The name that the crate has in an application, for `guide`.
+extern crate actix_session_0_11 as actix_session;
+
 mod adoption;
 mod app;
 mod compared;
+/// The program of `docs/from-actix-session.md`, word for word.
+#[allow(dead_code, reason = "it has a `main` of its own")]
+mod guide;
 mod ours;

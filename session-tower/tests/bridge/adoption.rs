@@ -1,4 +1,5 @@
-//! The application moves from the layer of tower-sessions to the bridge while people use it.
+//! The application moves from the layer of tower-sessions to the bridge while people use it, and
+//! back again as `docs/from-tower-sessions.md` says.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -136,4 +137,61 @@ async fn remember_me_remains_unless_it_outlasts_the_lifetime() {
         let has_max_age = ours.map(|it| it.to_str().unwrap().contains("Max-Age"));
         assert_eq!(has_max_age, is_remembered, "{days} days");
     }
+}
+
+#[tokio::test]
+async fn going_back_with_an_empty_store_or_a_new_key_undoes_no_sign_out() {
+    let plain = |store: &OldStore| before(SessionManagerLayer::new(store.clone()));
+    let signed = |store: &OldStore, key| {
+        before(SessionManagerLayer::new(store.clone()).with_signed(Key::from(&[key; 64])))
+    };
+    let old = OldStore::default();
+    let emptied = OldStore::default();
+    let signed_cookie = OldCookie::signed("id", Key::from(&[7; 64]));
+
+    for (app, cookie, going_back) in [
+        (plain(&old), OldCookie::plain("id"), plain(&emptied)),
+        (plain(&old), OldCookie::plain("id"), signed(&old, 8)),
+        (signed(&old, 7), signed_cookie.clone(), signed(&emptied, 7)),
+        (signed(&old, 7), signed_cookie, signed(&old, 8)),
+    ] {
+        let alice = after_steps(&app, "login:alice").await;
+        let bob = after_steps(&app, "login:bob").await;
+
+        // Alice signs out after her session has moved. Bob's never moves.
+        let (sessions, [server, _]) = after(&old, &cookie);
+        assert_eq!(alice.at(&server).run("user,logout").await, "alice");
+        sessions.sign_out("bob").await.unwrap();
+
+        for (copy, user) in [(alice, "alice"), (bob, "bob")] {
+            // The reason for the guide's step: the legacy store has heard of neither sign-out.
+            assert_eq!(copy.at(&app).run("user").await, user);
+
+            let mut browser = copy.at(&going_back);
+            assert_eq!(browser.run("user").await, "");
+            browser.run("login:carol").await;
+            assert_eq!(browser.run("user").await, "carol");
+        }
+    }
+}
+
+#[tokio::test]
+async fn switching_again_with_a_new_store_undoes_no_sign_out() {
+    let old = OldStore::default();
+    let going_back = before(SessionManagerLayer::new(old.clone()));
+    let (_, [first, _]) = after(&old, &OldCookie::plain("id"));
+
+    // Both browsers keep the cookies of the bridge while the old program runs.
+    let mut alice = after_steps(&first, "login:alice").await.at(&going_back);
+    alice.run("login:alice").await;
+    alice.run("logout").await;
+    let mut bob = after_steps(&first, "login:bob").await.at(&going_back);
+    bob.run("login:bob").await;
+
+    // The reason for the guide's step: our first store has not heard of the sign-out.
+    assert_eq!(alice.at(&first).run("user").await, "alice");
+
+    let (_, [second, _]) = after(&old, &OldCookie::plain("id"));
+    assert_eq!(alice.at(&second).run("user").await, "");
+    assert_eq!(bob.at(&second).run("user").await, "bob");
 }
