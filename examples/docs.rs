@@ -74,36 +74,41 @@ fn the_pages_show_the_sign_ins_that_are_tested() {
     }
 }
 
-/// The account pages are no doctests. They show whole files, which `tests.rs` and a browser run.
+/// These pages are no doctests. They show files, or parts of files, that other tests run.
 #[test]
-fn the_account_pages_show_the_files_that_are_tested() {
-    let pages = [
-        ("tutorial", "../tutorial/main"),
-        ("accounts", "guards"),
-        ("account-files", "main db app mail pages"),
-        ("passwords", "passwords sign_in"),
-        ("rate-limits", "attempts"),
+fn the_pages_show_the_files_that_are_tested() {
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let read = |path: String| std::fs::read_to_string(folder.join(path)).unwrap();
+    let unindented = |code: &str| code.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+    let first_block = |page: &str, fence: &str| {
+        let text = read(format!("../docs/{page}.md"));
+        let (_, rest) = text.split_once(fence).unwrap();
+        rest.split_once("```").unwrap().0.to_owned()
+    };
+
+    let tutorial = first_block("tutorial", "```rust,no_run\n");
+    assert_eq!(tutorial, read("tutorial/main.rs".into()));
+
+    for (page, package) in [
+        ("from-tower-sessions", "session-tower"),
+        ("from-actix-session", "session-actix"),
+    ] {
+        let program = read(format!("../{package}/tests/bridge/guide.rs"));
+        assert_eq!(first_block(page, "```rs\n"), program, "docs/{page}.md");
+    }
+
+    for (page, file) in [
+        ("passwords", "sign_in"),
         ("sign-up", "sign_up"),
         ("magic-links", "magic_link"),
         ("password-reset", "reset"),
         ("change-password", "change_password"),
         ("change-email", "change_email"),
-        ("invitations", "invitations"),
         ("delete-account", "delete_account"),
-    ];
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    let read = |path: String| std::fs::read_to_string(folder.join(path)).unwrap();
-
-    for (page, files) in pages {
-        let text = read(format!("../docs/{page}.md"));
-        let blocks: Vec<_> = text.split("```rust").skip(1).collect();
-        assert_eq!(blocks.len(), files.split(' ').count(), "docs/{page}.md");
-
-        for (block, file) in blocks.iter().zip(files.split(' ')) {
-            let shown = block.lines().skip(1).take_while(|line| *line != "```");
-            let code = read(format!("accounts/{file}.rs"));
-            assert!(shown.eq(code.lines()), "copy {file}.rs into docs/{page}.md");
-        }
+    ] {
+        let shown = unindented(&first_block(page, "```rust\n"));
+        let code = unindented(&read(format!("accounts/{file}.rs")));
+        assert!(code.contains(&shown), "docs/{page}.md is not as {file}.rs");
     }
 }
 

@@ -41,7 +41,6 @@
 //! - [Delete an account](self::delete_account)
 //! - [Limit attempts](self::rate_limits)
 //! - [Issue and end one-time links](self::one_time_links)
-//! - [Copy the shared files](self::account_files)
 //!
 //! # Mobile apps, APIs and single sign-on
 //!
@@ -95,6 +94,22 @@ macro_rules! pages {
             "alerts": "docs/monitoring.md",
             "keys": "docs/rotate-keys.md",
             "write-a-store": "docs/write-a-store.md",
+            "`app.rs`": "examples/accounts/app.rs",
+            "`attempts.rs`": "examples/accounts/attempts.rs",
+            "`change_email.rs`": "examples/accounts/change_email.rs",
+            "`change_password.rs`": "examples/accounts/change_password.rs",
+            "`db.rs`": "examples/accounts/db.rs",
+            "`delete_account.rs`": "examples/accounts/delete_account.rs",
+            "`guards.rs`": "examples/accounts/guards.rs",
+            "`invitations.rs`": "examples/accounts/invitations.rs",
+            "`magic_link.rs`": "examples/accounts/magic_link.rs",
+            "`mail.rs`": "examples/accounts/mail.rs",
+            "`main.rs`": "examples/accounts/main.rs",
+            "`pages.rs`": "examples/accounts/pages.rs",
+            "`passwords.rs`": "examples/accounts/passwords.rs",
+            "`reset.rs`": "examples/accounts/reset.rs",
+            "`sign_in.rs`": "examples/accounts/sign_in.rs",
+            "`sign_up.rs`": "examples/accounts/sign_up.rs",
             "`examples/accounts`": "examples/accounts",
             "`examples/api.rs`": "examples/api.rs",
             "`examples/bff.rs`": "examples/bff.rs",
@@ -121,7 +136,6 @@ pages! {
     protected_routes: "../guide/protected-routes.md",
     signing_out: "../guide/signing-out.md",
     accounts: "../guide/accounts.md",
-    account_files: "../guide/account-files.md",
     sign_up: "../guide/sign-up.md",
     passwords: "../guide/passwords.md",
     magic_links: "../guide/magic-links.md",
@@ -167,3 +181,6 @@ pages! {
     graphql: "../guide/graphql.md",
     front_ends: "../guide/front-ends.md",
 }
+
+/// The files that account tasks share: see [Build user accounts](crate::guide::accounts).
+pub mod account_files {}
