@@ -34,7 +34,8 @@ impl OriginVerdict {
                 "it has neither the header `Sec-Fetch-Site` nor a usable `Origin`, as is usual \
                  for API clients, webhooks and tests. `SameOrigin::for_browsers()` on the \
                  outermost session layer admits their `POST`. Or send `Origin: http://` followed \
-                 by the requested host. To sign in from a link, use `SignIn::from_any_origin`",
+                 by the requested host. To sign in from a link, use `SignIn::from_any_origin`; on \
+                 a bridge, leave `Bridge::with_same_origin_sign_in` off instead",
             ),
             Self::Refused(CrossOrigin::FetchSite) => (
                 RequestOrigin::Foreign,
@@ -42,7 +43,8 @@ impl OriginVerdict {
                  outermost session layer's `with_same_origin`, name your own other origins with \
                  `SameOrigin::with_origins`, or a route to which a provider posts with \
                  `with_exemption`. To sign in there, after a provider's redirect, or from a link \
-                 in a mail, use `SignIn::from_any_origin`",
+                 in a mail, use `SignIn::from_any_origin`; on a bridge, leave \
+                 `Bridge::with_same_origin_sign_in` off instead",
             ),
             Self::Refused(CrossOrigin::Origin) if head.host().is_none() => (
                 RequestOrigin::Foreign,

@@ -144,6 +144,22 @@ async fn a_refused_sign_in_replaces_the_response_and_stores_nothing() {
 }
 
 #[tokio::test]
+async fn a_sign_in_from_elsewhere_is_refused_with_a_remedy_that_the_bridge_has() {
+    let bridge = Bridge::new(SessionLayer::new(Sessions::new(MemoryStore::new())));
+    let guarded = bridged(bridge.with_same_origin_sign_in(true));
+    for headers in [&[][..], &[("sec-fetch-site", "cross-site")]] {
+        let mut browser = Browser::new(&guarded);
+        browser.headers = headers;
+        let refusal = browser.send("/do/login:alice").await;
+        assert_eq!(refusal.status(), 403);
+
+        let body = axum::body::to_bytes(refusal.into_body(), 1 << 20).await;
+        let problem = String::from_utf8(body.unwrap().into()).unwrap();
+        assert!(problem.contains("with_same_origin_sign_in"), "{problem}");
+    }
+}
+
+#[tokio::test]
 async fn a_user_entry_without_a_sign_in_signs_nobody_in() {
     let sessions = Sessions::new(MemoryStore::new());
     let plant = async |session: session_tower::Session| {
