@@ -1,4 +1,4 @@
-//! The rules of the contract, written once for all stores.
+//! The rules of the contract, written once for all stores but the cluster.
 //!
 //! Each function is one atomic step on a [`View`]: under a lock, in a transaction, or on a
 //! [snapshot](crate::store::snapshot) that a server [commits](crate::store::commit) if it is still
@@ -7,6 +7,10 @@
 //! Two steps decide nothing but "it ends", so servers take them without these rules: `delete` and
 //! [`revoke`] have a script on Redis, and statements of their own in PostgreSQL. Whoever changes
 //! [`revoke`] changes those, too.
+//!
+//! `store-cluster` calls nothing here, because its nodes decide apart and merge later. Its module
+//! `replica` has steps of its own, on [`Record::apply`] and [`admit`]. Whoever changes a rule
+//! changes those, too.
 //!
 //! The module is for the stores of this project; others build on
 //! [`database`](crate::store::database) or [`StateMachine`](crate::store::StateMachine). This
