@@ -1,7 +1,8 @@
 //! The suite's ways to open a store and to report on a case.
 
-use std::sync::Arc;
+use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use session_conformance::{Opened, Outcome, Suite};
@@ -58,7 +59,7 @@ fn a_case_that_needs_what_was_not_given_is_ignored_with_the_reason_and_opens_not
 fn a_case_about_a_running_clock_is_ignored_by_a_test_clock() {
     let clock = ManualClock::default();
     let store = ReferenceStore::new(clock.clone());
-    let suite = Suite::new(move || std::future::ready(store.clone())).clock(clock);
+    let suite = Suite::new(move || ready(store.clone())).clock(clock);
     let outcome = suite.run_case("clause_08_a_session_expires_by_a_clock_that_runs");
     assert!(matches!(outcome, Outcome::Ignored(_)), "{outcome:?}");
 }
@@ -149,6 +150,32 @@ fn a_case_of_the_callers_own_gets_the_store_and_fails_by_its_outcome() {
     assert_eq!(suite.run_case("own"), Outcome::Passed);
     let broken = suite.run_case("broken");
     assert!(matches!(&broken, Outcome::Failed(why) if why.starts_with("as told (SESSION_")));
+}
+
+#[test]
+fn each_node_gets_one_handle_and_a_single_one_two() {
+    for (others, expected) in [
+        (&["a"][..], &["a", "a"][..]),
+        (&["b", "c"], &["a", "b", "c"]),
+        (&["b", "a"], &["a", "b"]),
+    ] {
+        let (sender, opened) = mpsc::channel();
+        let store = ReferenceStore::default();
+        let suite = Suite::on_server("a", move |address| {
+            ready(sender.send(address).map(|()| store.clone()))
+        });
+
+        let suite = suite.nodes(others.iter().copied());
+        assert_eq!(suite.run_case(A_CASE), Outcome::Passed);
+        assert_eq!(opened.try_iter().collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+#[should_panic = "Suite::nodes needs the address of a server"]
+fn nodes_without_a_server_are_refused() {
+    let (_, suite) = counting();
+    drop(suite.nodes(["b"]));
 }
 
 #[test]

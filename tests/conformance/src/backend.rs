@@ -1,6 +1,7 @@
 //! The server or the file of a store, on which the suite opens as many stores as it needs.
 
 use std::any::Any;
+use std::collections::HashSet;
 use std::fmt::Debug;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::context::fresh_id;
 use crate::opened::Opened;
 
 type Guard = Box<dyn Any + Send>;
-type Start = Box<dyn Fn() -> BoxFuture<'static, (String, Guard)> + Send + Sync>;
+type Start = Box<dyn Fn() -> BoxFuture<'static, (Vec<String>, Guard)> + Send + Sync>;
 type OpenAt = Box<dyn Fn(String) -> BoxFuture<'static, Result<SharedStore, String>> + Send + Sync>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,8 +29,10 @@ pub(crate) struct Backend {
     pub(crate) kind: Kind,
     start: Start,
     open: OpenAt,
-    /// The address of the server, or the path of the file.
-    address: OnceCell<String>,
+    /// The addresses that were given besides those that `start` returns.
+    pub(crate) more_nodes: Mutex<Vec<String>>,
+    /// The address of each node, or the path of the file.
+    addresses: OnceCell<Vec<String>>,
     guard: Mutex<Option<Guard>>,
 }
 
@@ -40,13 +43,14 @@ impl Backend {
         open: impl Fn(String) -> T + Send + Sync + 'static,
     ) -> Self
     where
-        B: Future<Output = (String, G)> + Send + 'static,
+        B: Future<Output = (Vec<String>, G)> + Send + 'static,
         G: Any + Send,
         T: Future<Output = Result<S, E>> + Send + 'static,
         S: SessionStore,
         E: Debug,
     {
-        let box_guard = |(address, guard): (String, G)| (address, Box::new(guard) as Guard);
+        let box_guard =
+            |(addresses, guard): (Vec<String>, G)| (addresses, Box::new(guard) as Guard);
         let share = |opened: Result<S, E>| match opened {
             Ok(store) => Ok(Arc::new(store) as SharedStore),
             Err(error) => Err(format!("{error:?}")),
@@ -56,36 +60,65 @@ impl Backend {
             kind,
             start: Box::new(move || start().map(box_guard).boxed()),
             open: Box::new(move |address| open(address).map(share).boxed()),
-            address: OnceCell::new(),
+            more_nodes: Mutex::default(),
+            addresses: OnceCell::new(),
             guard: Mutex::new(None),
         }
     }
 
-    /// The first call starts the backend.
-    pub(crate) async fn address(&self) -> &str {
+    /// The distinct addresses of the nodes, at least one. The first call starts the backend.
+    pub(crate) async fn addresses(&self) -> &[String] {
         let start = || async {
-            let (address, guard) = (self.start)().await;
+            let (mut addresses, guard) = (self.start)().await;
             *self.guard.lock() = Some(guard);
-            address
+
+            addresses.extend_from_slice(&self.more_nodes.lock());
+            let mut seen = HashSet::new();
+            addresses.retain(|address| seen.insert(address.clone()));
+            assert!(!addresses.is_empty(), "`start` returned no address");
+            addresses
         };
-        self.address.get_or_init(start).await
+        self.addresses.get_or_init(start).await
+    }
+
+    /// The address of the first node.
+    pub(crate) async fn address(&self) -> &str {
+        &self.addresses().await[0]
+    }
+
+    /// Returns whether the backend has started, and has several nodes.
+    pub(crate) fn has_nodes(&self) -> bool {
+        self.addresses.get().is_some_and(|all| all.len() > 1)
     }
 
     pub(crate) async fn open_at(&self, address: &str) -> Result<SharedStore, String> {
         (self.open)(address.to_owned()).await
     }
 
-    pub(crate) async fn open_twice(self: Arc<Self>) -> Opened {
-        let address = self.address().await;
+    /// Opens a handle on each node, or two on the only one.
+    pub(crate) async fn open_handles(self: Arc<Self>) -> Opened {
+        let addresses = self.addresses().await;
         let first = self
-            .open_at(address)
+            .open_at(&addresses[0])
             .await
             .unwrap_or_else(|error| panic!("{error}"));
+        let mut opened = Opened::from(first);
 
-        let second = self.open_at(address).await.unwrap_or_else(|error| {
-            panic!("it opened once, but not twice (if that is intended, use Suite::new): {error}")
-        });
-        Opened::from(first).with_handle(second)
+        if let [only] = addresses {
+            return opened.with_handle(self.open_at(only).await.unwrap_or_else(|error| {
+                panic!(
+                    "it opened once, but not twice (if that is intended, use Suite::new): {error}"
+                )
+            }));
+        }
+
+        // An address may hold a password, so the message has its number.
+        for (address, number) in addresses.iter().zip(1..).skip(1) {
+            let store = self.open_at(address).await;
+            opened = opened
+                .with_handle(store.unwrap_or_else(|error| panic!("on node {number}: {error}")));
+        }
+        opened
     }
 
     pub(crate) fn stop(&self) {
@@ -103,13 +136,13 @@ impl Drop for Directory {
 }
 
 /// An unused path in a new directory.
-pub(crate) async fn temporary_path() -> (String, Directory) {
+pub(crate) async fn temporary_path() -> (Vec<String>, Directory) {
     let directory = std::env::temp_dir().join(format!("sessions-{}", fresh_id()));
     std::fs::create_dir(&directory).expect("the suite needs a temporary directory");
 
     let path = directory.join("sessions.db");
     let path = path.to_str().expect("the temporary path is not UTF-8");
-    (path.to_owned(), Directory(directory))
+    (vec![path.to_owned()], Directory(directory))
 }
 
 /// `host:port`, alone or in a URL.

@@ -37,8 +37,14 @@ pub(crate) enum Need {
     InjectedClock,
     /// The real clock, because the case tests the server's own time.
     RunningClock,
-    /// No other case that runs at the same time.
+    /// No other case that runs at the same time. Also for a case that is so heavy that the calls of
+    /// others would time out beside it.
     Exclusive,
+    /// Load on the database, if it has several nodes or the author gave some. The case is then
+    /// repeated, and runs alone. It is never ignored for this.
+    Load,
+    /// A switch that makes the server refuse requests, and no other case that would meet that.
+    Refusals,
     /// All calls go through one node, because the case expects concurrent calls to be serialised.
     OneNode,
     /// Another handle to the same sessions.

@@ -10,10 +10,14 @@ use session_core::store::record::{SecretHash, SessionSecret};
 use session_core::store::{Clock, Consistency, SessionId, Shard, SharedStore, Subject, Timestamp};
 
 use crate::backend::Backend;
+use crate::load::Work;
 use crate::opened::Opened;
 use crate::suite::{Open, RunScenario, StoreUnderTest};
 
 pub(crate) type OpenBounded = Arc<dyn Fn(usize) -> BoxFuture<'static, Opened> + Send + Sync>;
+
+/// Makes the server at an address refuse requests, or accept them again.
+pub(crate) type Refuse = Arc<dyn Fn(String, bool) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// The context of a case. Clones share it.
 #[derive(Clone)]
@@ -25,6 +29,8 @@ pub(crate) struct Context {
     pub(crate) neighbour: Option<SharedStore>,
     pub(crate) bounded: Option<OpenBounded>,
     pub(crate) run_scenario: Option<RunScenario>,
+    pub(crate) work: Option<Work>,
+    pub(crate) refuse: Option<Refuse>,
     pub(crate) clock: Option<ManualClock>,
     pub(crate) consistency: Consistency,
     pub(crate) is_across_nodes: bool,
@@ -60,6 +66,12 @@ impl Context {
             .as_ref()
             .expect("the case needs a bounded store");
         open(max).await
+    }
+
+    /// Makes the server refuse requests, or accept them again. For cases that need refusals.
+    pub(crate) async fn set_refusing(&self, is_refusing: bool) {
+        let refuse = self.refuse.as_ref().expect("the case needs refusals");
+        refuse(self.backend().address().await.to_owned(), is_refusing).await;
     }
 
     /// The test clock. For cases that need one.

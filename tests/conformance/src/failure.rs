@@ -1,7 +1,7 @@
 //! The message of a failed case: what was done, what the contract expects, and what came.
 
 use std::fmt::Debug;
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 
 use futures_util::FutureExt as _;
 
@@ -45,6 +45,14 @@ pub(crate) async fn described(steps: &str, case: impl Future<Output: IntoOutcome
     );
     lines.extend(message.lines().map(|line| excerpt(line, 0, MAX_LINE)));
     Outcome::Failed(lines.join("\n"))
+}
+
+/// Runs a part of a case, whose failure names the value that it was trying.
+pub(crate) async fn with_value<T>(value: String, part: impl Future<Output = T>) -> T {
+    match AssertUnwindSafe(part).catch_unwind().await {
+        Ok(output) => output,
+        Err(panic) => resume_unwind(Box::new(format!("    with: {value}\n{}", message(&*panic)))),
+    }
 }
 
 /// Fails the case, because a method of the store gave the wrong kind of reply.

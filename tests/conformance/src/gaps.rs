@@ -15,12 +15,18 @@ pub(crate) struct Gap {
 
 /// The gravest first.
 const ALL: &[Gap] = &[
+    UNOPENED,
     SECOND_HANDLE,
     SECOND_PROCESS,
+    ONE_ADDRESS,
+    LIGHT_LOAD,
     EVENTUAL,
     PROXY,
     NO_PORT,
     BYPASSED,
+    REFUSALS,
+    NOTHING_REFUSED,
+    CROWD,
     NO_ACKNOWLEDGEMENT,
     LONG_TIMEOUT,
     RUNNING_CLOCK,
@@ -32,6 +38,13 @@ const ALL: &[Gap] = &[
     PURGE,
     BOUNDED,
 ];
+
+pub(crate) const UNOPENED: Gap = Gap {
+    reason: "the store did not open",
+    promise: "The whole contract, because the store did not open",
+    risk: "any",
+    remedy: "see the failure above",
+};
 
 pub(crate) const SECOND_HANDLE: Gap = Gap {
     reason: "it needs another handle to the same sessions: Opened::with_handle",
@@ -45,6 +58,20 @@ pub(crate) const SECOND_PROCESS: Gap = Gap {
     promise: "Locks hold between processes, if several can open the store (clauses 4, 5, 11, 12)",
     risk: "sign-outs are undone, and one-time links work twice",
     remedy: "use Suite::on_server or Suite::in_file",
+};
+
+pub(crate) const ONE_ADDRESS: Gap = Gap {
+    reason: "the suite has one address",
+    promise: "Reads and locks hold across nodes, if the database has several (clauses 3, 10 to 12)",
+    risk: "a device outlives \"sign out everywhere\"",
+    remedy: "give Suite::on_server one node, and Suite::nodes the others",
+};
+
+pub(crate) const LIGHT_LOAD: Gap = Gap {
+    reason: "the suite has only its own load",
+    promise: "Reads are current on a node that lags far behind (clauses 3, 10, 12)",
+    remedy: "add Suite::busy_with",
+    ..ONE_ADDRESS
 };
 
 pub(crate) const EVENTUAL: Gap = Gap {
@@ -72,6 +99,26 @@ pub(crate) const BYPASSED: Gap = Gap {
     remedy: "THE STORE BYPASSES THE PROXY. Open the address that the suite passes, \
              and turn off the driver's server discovery",
     ..PROXY
+};
+
+pub(crate) const REFUSALS: Gap = Gap {
+    reason: "it needs a server that refuses on demand: Suite::refusing",
+    promise: "A request that the server throttles or refuses is an error (clauses 3, 6)",
+    risk: "a read is taken for \"no rows\", so a confirmed revoke ends nothing",
+    remedy: "on a server, add Suite::refusing",
+};
+
+pub(crate) const NOTHING_REFUSED: Gap = Gap {
+    reason: "every call succeeded while the server was to refuse",
+    remedy: "let the switch of Suite::refusing make the store's requests fail",
+    ..REFUSALS
+};
+
+pub(crate) const CROWD: Gap = Gap {
+    reason: "the store returned an error for a user with over 1,000 sessions",
+    promise: "Lists and revokes of over 1,000 sessions (clauses 10, 12)",
+    risk: "a user with so many cannot be signed out everywhere",
+    remedy: "raise the database's limits or the store's timeout, or tell applications the limit",
 };
 
 pub(crate) const NO_ACKNOWLEDGEMENT: Gap = Gap {
@@ -145,9 +192,10 @@ pub(crate) const BOUNDED: Gap = Gap {
 };
 
 const NEVER_CHECKED: &str = "\
-- No set-up checks power cuts, lagging replicas, locks or clocks that differ between machines,
-  locks that expire under their holder, rows that the database evicts by itself, or a purge that
-  fails halfway. Risk: sessions, sign-outs or expiry events are lost. Review these yourself.
+- No set-up checks power cuts, partitions between nodes, locks or clocks that differ between
+  machines, locks that expire under their holder, rows that the database evicts by itself, a batch
+  that the server refuses in part, or a purge that fails halfway.
+  Risk: sessions, sign-outs or expiry events are lost. Review these yourself.
 - The proxy loses a commit once. If the driver repeats it safely, its error never reaches the store.
   Risk: a failed write reports success, or is applied twice. To check: turn that retry off,
   or let the server fail commits.";
@@ -166,6 +214,10 @@ impl Report {
     pub(crate) fn note(&mut self, suite: &str, reason: &str) {
         let gap = ALL.iter().find(|gap| reason.contains(gap.reason));
         self.gaps.extend(gap.map(|gap| (*gap, suite.to_owned())));
+    }
+
+    pub(crate) fn has(&self, suite: &str, gap: Gap) -> bool {
+        self.gaps.contains(&(gap, suite.to_owned()))
     }
 }
 

@@ -41,11 +41,14 @@
 //! |---|---|---|
 //! | a test clock that the store goes by | [`Suite::clock`] | expiry, overlaps and tickets to the millisecond, without waiting |
 //! | with [`Suite::new`], another handle to the same sessions: a clone, a second client, another node | [`Opened::with_handle`] | clause 16; and all concurrent cases then call through both |
+//! | the address of each node of the database | [`Suite::nodes`], [`Suite::in_containers`] | stale reads, and locks that hold on one node only |
+//! | load of one's own | [`Suite::busy_with`] | nodes that lag far behind |
+//! | a switch that makes the server refuse requests | [`Suite::refusing`] | a throttled read that is taken for "no rows" |
 //! | a store of another prefix on the same server | [`Suite::neighbour`], [`Suite::neighbour_at`] | clause 15 |
 //! | an opener that may be called again, on a single-threaded runtime | [`Suite::across_workers`] | clause 16 while a worker of actix-web is blocked, or has ended |
 //! | a store that holds a stated number of sessions | [`Suite::bounded`] | refusing as `Full` |
 //! | the store's server or file, and the faults to inject | [`Suite::surroundings`] | outage scenarios: connections that are dropped or refused, restarts, fail-overs, a frozen or a full server, damaged sessions. Mistakes that no other case finds show here. |
-//! | the word that calls go to different nodes of a cluster | [`Suite::across_nodes`] | leaving out what holds through one node alone |
+//! | the word that calls go to different nodes of an eventually consistent cluster | [`Suite::across_nodes`] | leaving out what holds through one node alone |
 //! | something to be dropped after the last case, such as a container | [`Opened::holding`] | – |
 //! | a case of one's own | [`Suite::case`] | what the store promises besides |
 //!
@@ -69,9 +72,11 @@ mod browser;
 mod case;
 mod cases;
 mod context;
+mod edges;
 mod expect;
 mod gaps;
 pub mod guide;
+mod load;
 mod opened;
 mod outages;
 mod process;

@@ -36,14 +36,14 @@ pub(crate) struct SecondProcess {
 }
 
 impl SecondProcess {
-    /// Starts it, and waits until it has opened the store.
+    /// Starts it, and waits until it has opened the store, on the last node.
     pub(crate) async fn start(given: &Context) -> Self {
         let suite = given.suite_id.as_ref().expect("the case needs Suite::main");
-        let address = given.backend().address().await;
+        let addresses = given.backend().addresses().await;
         let mut child = Command::new(env::current_exe().expect("the path of the test program"))
             .args(env::args_os().skip(1))
             .env(SUITE_VARIABLE, suite)
-            .env(ADDRESS_VARIABLE, address)
+            .env(ADDRESS_VARIABLE, &addresses[addresses.len() - 1])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -32,7 +32,11 @@ impl Context {
 
     /// A new anonymous session with these timeouts.
     pub(crate) async fn visitor_for(&self, timeouts: Timeouts) -> Session {
-        let id = fresh_id();
+        self.visitor_at(fresh_id(), timeouts).await
+    }
+
+    /// A new anonymous session with this id and these timeouts.
+    pub(crate) async fn visitor_at(&self, id: SessionId, timeouts: Timeouts) -> Session {
         let secret = fresh_secret();
         let new = NewRecord::new(secret, timeouts);
         let record = self.store().create(id, &new).await.created();

@@ -100,6 +100,29 @@ impl MySqlServer {
         .unwrap()
     }
 
+    /// Starts three nodes of a Galera cluster with one vote each, always of `MariaDB`.
+    ///
+    /// # Panics
+    ///
+    /// If they cannot be started.
+    #[must_use]
+    pub fn galera_of_three(settings: &[&str]) -> [Self; 3] {
+        on_free_port(|port| {
+            let first = Self::node(port, "", 1, settings)?;
+            let seed = format!("127.0.0.1:{port}");
+            let second = Self::node(free_port()?, &seed, 1, settings)?;
+            let third = Self::node(free_port()?, &seed, 1, settings)?;
+
+            // The node that has given another its files catches up afterwards.
+            let nodes = [first, second, third];
+            if !until(|| nodes.iter().all(Self::has_joined)) {
+                return Err("the nodes are not in sync".to_owned());
+            }
+            Ok(nodes)
+        })
+        .unwrap()
+    }
+
     /// Starts a node of Galera, to which the others connect on `port`.
     fn node(port: u16, seed: &str, votes: u8, settings: &[&str]) -> Result<Self, String> {
         let [own, changes, copy] =

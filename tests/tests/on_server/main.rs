@@ -20,7 +20,7 @@ use libtest_mimic::{Arguments, Trial};
 use session_conformance::Suite;
 use test_support::postgres::Schema;
 
-use self::store::Fault;
+use self::store::{Fault, OTHER_NODE};
 use self::tier::Tier::{self, Ci, Release};
 
 const URL: &str = "SESSION_TEST_PLANTED_URL";
@@ -36,6 +36,8 @@ const PLANTED: &[(Tier, Fault, &str, &str)] = &[
     (Release, Fault::StaticMutex, "11_two_processes", "under a limit of 1"),
     (Release, Fault::StaticMutex, "12_two_processes", "No session may survive"),
     (Ci, Fault::StaticCache, "16_two_processes", "still loads"),
+    (Ci, Fault::OtherNodeLosesWrites, "16_two_processes", "still loads the session without it"),
+    (Release, Fault::CommitsInChunks, "network_breaks_at_each_step_of_a_revoke", "split into several"),
     (Ci, Fault::ResendsRows, "network_loses_a_reply", "that was undone"),
     (Ci, Fault::RepeatsTheStep, "network_loses_a_reply", "but it returned Exists"),
     (Release, Fault::FailedCommitIsOk, "06_network_breaks", "reported success"),
@@ -50,15 +52,20 @@ const PLANTED: &[(Tier, Fault, &str, &str)] = &[
 fn main() -> ExitCode {
     if let Ok(name) = env::var(FAULT) {
         let planted = PLANTED.iter().map(|(_, fault, ..)| *fault);
-        let mut faults = planted.chain([Fault::None, Fault::BypassesTheProxy]);
+        let mut faults = planted.chain([Fault::None, Fault::BypassesTheProxy, Fault::NeverOpens]);
         let fault = faults.find(|fault| format!("{fault:?}") == name).unwrap();
-        return Suite::on_server(env::var(URL).unwrap(), move |url| store::open(url, fault)).main();
+        let url = env::var(URL).unwrap();
+        let other_node = (fault == Fault::OtherNodeLosesWrites).then(|| url.clone() + OTHER_NODE);
+        let suite = Suite::on_server(url, move |url| store::open(url, fault));
+        return suite.nodes(other_node).main();
     }
 
     let mut trials = vec![
         trial("every_case_catches_a_fault", every_case_catches_a_fault),
         trial("a_bypassed_proxy_is_reported", a_bypassed_proxy_is_reported),
         trial("a_run_ends_with_its_gaps", a_run_ends_with_its_gaps),
+        trial("one_address_is_reported", one_address_is_reported),
+        trial("a_failed_open_is_one_failure", a_failed_open_is_one_failure),
     ];
     for &(tier, fault, part, message) in PLANTED {
         for case in cases().filter(|case| case.contains(part) && tier.runs(case)) {
@@ -105,6 +112,25 @@ Not checked by this run:
 To check: add Suite::neighbour or Suite::neighbour_at.
 - No set-up checks power cuts";
     assert_prints(Fault::None, "clause_15", &[report]);
+}
+
+fn one_address_is_reported() {
+    let case = "clause_16_what_one_handle_wrote";
+    assert_prints(Fault::None, case, &["ok. 1 passed", "Suite::nodes"]);
+    assert_prints(Fault::None, "clause_03_a_refusal", &["add Suite::refusing"]);
+
+    // With two, the fault shows, and the gap is another.
+    let expected = ["1 failed", "add Suite::busy_with"];
+    assert_prints(Fault::OtherNodeLosesWrites, case, &expected);
+}
+
+fn a_failed_open_is_one_failure() {
+    let expected = [
+        "FAILED. 0 passed; 1 failed",
+        "the store did not open: \"no such database\"",
+        "- The whole contract, because the store did not open.",
+    ];
+    assert_prints(Fault::NeverOpens, "clause_", &expected);
 }
 
 /// Runs the cases that match `filter`, in an empty schema.

@@ -1,6 +1,7 @@
 //! The example store on PostgreSQL, with one mistake that authors make.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::time::Duration;
 
 use session_core::SystemClock;
@@ -16,9 +17,16 @@ use tokio::sync::{Mutex, MutexGuard};
 /// Shorter than the timeout of the store.
 const DRIVER_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The end of an address that stands for another node.
+pub(crate) const OTHER_NODE: &str = "&application_name=other";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     None,
+    NeverOpens,
+    OtherNodeLosesWrites,
+    /// It commits after 1,000 rows, and writes the rest in another transaction.
+    CommitsInChunks,
     StaticMutex,
     StaticCache,
     /// After a failed commit, it writes the same rows again.
@@ -36,6 +44,12 @@ pub(crate) enum Fault {
 }
 
 pub(crate) async fn open(url: String, fault: Fault) -> Result<DatabaseStore<Faulty>, Failure> {
+    let fault = match fault {
+        Fault::NeverOpens => return Err("no such database".into()),
+        Fault::OtherNodeLosesWrites if !url.ends_with(OTHER_NODE) => Fault::None,
+        _ => fault,
+    };
+
     let mut options: sqlx::postgres::PgConnectOptions = url.parse()?;
     let monitor = connections(options.clone());
     if fault == Fault::BypassesTheProxy {
@@ -150,6 +164,14 @@ impl Transaction for FaultyTransaction {
             }
         }
 
+        if self.fault == Fault::CommitsInChunks && rows.len() > 1_000 {
+            let rest = rows.split_off(1_000);
+            self.transaction.write(&rows).await?;
+            let next = self.database.begin(&[]).await?;
+            mem::replace(&mut self.transaction, next).commit().await?;
+            rows = rest;
+        }
+
         self.transaction.write(&rows).await?;
         self.written.extend(rows);
         Ok(())
@@ -160,6 +182,10 @@ impl Transaction for FaultyTransaction {
     }
 
     async fn commit(self) -> Result<(), Failure> {
+        if self.fault == Fault::OtherNodeLosesWrites {
+            return Ok(());
+        }
+
         let Err(failure) = self.transaction.commit().await else {
             return Ok(());
         };

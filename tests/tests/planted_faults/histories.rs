@@ -9,36 +9,36 @@ use session_core::store::{ApplyOutcome, Change, Record, SessionId, SessionStore,
 use test_histories::{ReferenceStore, Split, with_histories};
 use test_intercept::{Intercept, Interceptor};
 
-use crate::Planted;
 use crate::fault::suite;
+use crate::{Planted, caught};
 
 pub(crate) fn planted() -> Vec<Planted> {
     vec![
-        Planted {
-            fault: "TrustsAHintOfThisRevision",
-            suite: || suite(TrustsAHintOfThisRevision),
-            caught_by: &["history_random_calls_are_answered_as_the_contract_says"],
-        },
-        Planted {
-            fault: "ReadsModifiesWrites",
-            suite: || split(Split::Apply),
-            caught_by: &["history_concurrent_calls_have_an_order_that_explains_them"],
-        },
-        Planted {
-            fault: "DecidesBeforeItSignsIn",
-            suite: || split(Split::SignIn),
-            caught_by: &["history_concurrent_calls_have_an_order_that_explains_them"],
-        },
-        Planted {
-            fault: "WritesEntriesThenHeader",
-            suite: || split(Split::Header),
-            caught_by: &["history_a_dropped_call_happens_whole_or_not_at_all"],
-        },
-        Planted {
-            fault: "EndsSessionsThenRaisesTheFence",
-            suite: || split(Split::Revoke),
-            caught_by: &["history_a_dropped_call_happens_whole_or_not_at_all"],
-        },
+        caught(
+            "TrustsAHintOfThisRevision",
+            || suite(TrustsAHintOfThisRevision),
+            &["history_random_calls_are_answered_as_the_contract_says"],
+        ),
+        caught(
+            "ReadsModifiesWrites",
+            || split(Split::Apply),
+            &["history_concurrent_calls_have_an_order_that_explains_them"],
+        ),
+        caught(
+            "DecidesBeforeItSignsIn",
+            || split(Split::SignIn),
+            &["history_concurrent_calls_have_an_order_that_explains_them"],
+        ),
+        caught(
+            "WritesEntriesThenHeader",
+            || split(Split::Header),
+            &["history_a_dropped_call_happens_whole_or_not_at_all"],
+        ),
+        caught(
+            "EndsSessionsThenRaisesTheFence",
+            || split(Split::Revoke),
+            &["history_a_dropped_call_happens_whole_or_not_at_all"],
+        ),
     ]
 }
 

@@ -21,6 +21,7 @@ mod isolation;
 mod ledger;
 mod limits;
 mod listing;
+mod nodes;
 mod outages;
 mod reads;
 mod renewals;
@@ -40,6 +41,14 @@ struct Planted {
     fault: &'static str,
     suite: fn() -> Suite,
     caught_by: &'static [&'static str],
+    /// A part of their failures that leads to the fault.
+    hint: &'static str,
+}
+
+impl Planted {
+    const fn saying(self, hint: &'static str) -> Self {
+        Self { hint, ..self }
+    }
 }
 
 fn caught(
@@ -51,6 +60,7 @@ fn caught(
         fault,
         suite,
         caught_by,
+        hint: "",
     }
 }
 
@@ -70,6 +80,7 @@ fn planted() -> Vec<Planted> {
     planted.extend(isolation::planted());
     planted.extend(capabilities::planted());
     planted.extend(database::planted());
+    planted.extend(nodes::planted());
     planted.extend(histories::planted());
     planted.extend(outages::planted());
     planted
@@ -173,6 +184,9 @@ fn main() -> ExitCode {
                 if arguments.nocapture {
                     println!("\n{name}\n{message}\n");
                 }
+                if !message.contains(fault.hint) {
+                    return Err(format!("no {:?} in:\n{message}", fault.hint).into());
+                }
                 check_message(case, &message)
             }));
         }
@@ -180,6 +194,7 @@ fn main() -> ExitCode {
     if runs_all {
         trials.extend(verdicts::trials());
         trials.extend(ledger::trials());
+        trials.extend(nodes::trials());
     }
 
     // Their panics are what is wanted: only one that does not come is worth a line.

@@ -39,6 +39,12 @@ pub(crate) fn planted() -> Vec<Planted> {
             &["clause_14_every_name_comes_back_byte_for_byte"],
         ),
         caught(
+            "SplitsNamesAtItsSeparator",
+            || suite(AppliesBy(|step| renames(step, up_to_the_separator))),
+            &["clause_14_every_name_comes_back_byte_for_byte"],
+        )
+        .saying("entry#name"),
+        caught(
             "FoldsTheCaseOfNames",
             || suite(AppliesBy(|step| renames(step, str::to_lowercase))),
             &["clause_14_names_that_look_alike_are_different"],
@@ -105,6 +111,10 @@ fn renames(step: &Step<'_>, rename: impl Fn(&str) -> String) -> Result<Record, R
         }
     });
     Ok(with_edits(&next, &renamed))
+}
+
+fn up_to_the_separator(name: &str) -> String {
+    name.split('#').next().unwrap_or(name).to_owned()
 }
 
 fn counts_nothing(step: &Step<'_>) -> Result<Record, Refusal> {

@@ -15,6 +15,7 @@ mod cached;
 mod cluster;
 mod draining;
 mod encrypted;
+mod galera;
 mod real_clock;
 mod sharded;
 mod tier;
@@ -105,6 +106,7 @@ fn main() -> ExitCode {
             }),
         ),
         (Ci, "mysql_server_clock", real_clock::mysql()),
+        (Release, galera::NAME, galera::suite()),
         (Ci, "sqlite_real_clock", real_clock::sqlite()),
     ];
     suites.extend(cluster::suites());
@@ -135,6 +137,11 @@ fn main() -> ExitCode {
 }
 
 fn reason_to_ignore(tier: Tier, name: &str) -> Option<String> {
+    if name == galera::NAME && !tier::is_named(name) {
+        return Some(format!(
+            "store-mysql keeps the contract on one node only: cargo test --test stores -- {name}::"
+        ));
+    }
     if !tier.runs(name) {
         return Some(format!(
             "it is in a higher tier: cargo test --test stores -- {name}::"

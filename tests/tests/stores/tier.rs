@@ -19,6 +19,11 @@ impl Tier {
             Ok("release") => Self::Release,
             Ok(other) => panic!("SESSION_TEST_TIER is {other:?}, not quick, ci or release"),
         };
-        self <= asked || std::env::args().any(|it| it.split("::").next() == Some(name))
+        self <= asked || is_named(name)
     }
+}
+
+/// Returns whether an argument names a configuration.
+pub(crate) fn is_named(name: &str) -> bool {
+    std::env::args().any(|argument| argument.split("::").next() == Some(name))
 }

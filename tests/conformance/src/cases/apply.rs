@@ -1,16 +1,24 @@
 //! Clause 4: no late change revives a session that has ended or expired.
 
+use std::iter::repeat_with;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use session_core::Timeouts;
+use session_core::store::wait::Deadline;
 use session_core::store::{ApplyOutcome, Change, Freshness, LoadOutcome, Remember, SharedStore};
 use tokio::task::yield_now;
+use tokio::time::sleep;
 
+use super::crowd::{ABOVE_EVERY_BATCH, Crowd};
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret};
+use crate::edges::edge_ids;
 use crate::expect::{ExpectApplication, ExpectLoaded};
-use crate::sample::{Session, millis, mins, promote, renew, set, together, touch};
+use crate::gaps::{self, Gap};
+use crate::sample::{Session, millis, mins, promote, renew, set, sorted, together, touch};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -24,12 +32,16 @@ pub(super) fn cases() -> Vec<Case> {
         clause_04_a_late_change_does_not_revive_an_expired_session: Clock,
         /// Deletes a session while six tasks keep changing it.
         clause_04_a_destroyed_session_stays_dead_among_concurrent_changes,
-        /// Revokes a subject while six tasks keep changing its session.
-        clause_04_a_revoked_session_stays_dead_among_concurrent_changes,
+        /// Revokes subjects of 1 and of 1,010 sessions while tasks keep changing those.
+        clause_04_a_revoked_session_stays_dead_among_concurrent_changes: Exclusive,
         /// Touches a session just as it expires. If a load finds it expired, loads it again.
         clause_04_a_change_that_waited_past_the_expiry_revives_nothing: InjectedClock,
     ]
 }
+
+/// The time after which writers stop. On a store by compare-and-swap, they could otherwise keep a
+/// sign-out from committing until its timeout.
+const RACE: Duration = millis(500);
 
 fn every_kind(session: &Session) -> Vec<Change> {
     let Session { secret, record, .. } = session;
@@ -101,9 +113,10 @@ async fn clause_04_a_late_change_does_not_revive_an_expired_session(given: Conte
     stays_dead(&given, &absolute).await;
 }
 
-/// Applies changes of every kind for as long as the session lives; a change that began after
-/// `is_over` was set must find it dead.
+/// Applies changes of every kind until the session or the [`RACE`] has ended. A change that began
+/// after `is_over` was set must find the session dead.
 async fn keep_changing(store: SharedStore, session: Session, is_over: Arc<AtomicBool>) {
+    let deadline = Deadline::after(RACE);
     for round in 0.. {
         let was_over = is_over.load(Ordering::SeqCst);
         let changes = every_kind(&session);
@@ -115,6 +128,10 @@ async fn keep_changing(store: SharedStore, session: Session, is_over: Arc<Atomic
             ApplyOutcome::Applied { .. } | ApplyOutcome::Conflict => {
                 assert!(!was_over, "a change was applied after the session's end");
             }
+        }
+
+        if deadline.has_passed() {
+            return;
         }
         yield_now().await;
     }
@@ -152,9 +169,9 @@ where
 
 /// SECURITY 24
 async fn clause_04_a_destroyed_session_stays_dead_among_concurrent_changes(given: Context) {
-    for _ in 0..30 {
-        let session = given.visitor().await;
-        let id = session.id;
+    let random = repeat_with(fresh_id);
+    for id in edge_ids().into_iter().chain(random).take(30) {
+        let session = given.visitor_at(id, Timeouts::default()).await;
         stays_dead_in_a_race(&given, session, |store| async move {
             expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
         })
@@ -162,8 +179,10 @@ async fn clause_04_a_destroyed_session_stays_dead_among_concurrent_changes(given
     }
 }
 
-async fn clause_04_a_revoked_session_stays_dead_among_concurrent_changes(given: Context) {
-    for _ in 0..30 {
+async fn clause_04_a_revoked_session_stays_dead_among_concurrent_changes(
+    given: Context,
+) -> Result<(), Gap> {
+    for _ in 0..20 {
         let (subject, session) = given.some_user().await;
         let id = session.id;
         let revoked = subject.clone();
@@ -178,6 +197,37 @@ async fn clause_04_a_revoked_session_stays_dead_among_concurrent_changes(given: 
 
         expect_eq!(given.listed(&subject).await, []);
     }
+
+    a_crowd_stays_dead_in_a_race(&given).await
+}
+
+async fn a_crowd_stays_dead_in_a_race(given: &Context) -> Result<(), Gap> {
+    let crowd = Crowd::sign_in(given, ABOVE_EVERY_BATCH).await;
+    let list = given.store().sessions_of(&crowd.subject).await;
+    let list = list.map_err(|_| gaps::CROWD)?;
+    crowd
+        .expect_listed(&sorted(list.into_iter().map(|(id, _)| id)))
+        .await;
+
+    let deadline = Deadline::after(RACE);
+    let revoke = crowd.start_revoke(given.handle(0));
+    let sample = crowd.sample();
+    let writers = sample.iter().map(|id| async {
+        while !revoke.is_finished() && !deadline.has_passed() {
+            // It may time out behind the revoke's locks.
+            let _ = given.handle(1).apply(*id, &set("late", "1"), None).await;
+            yield_now().await;
+        }
+    });
+    let watch = async {
+        while !revoke.is_finished() {
+            crowd.expect_one_instant().await;
+            sleep(millis(1)).await;
+        }
+    };
+    tokio::join!(join_all(writers), watch);
+
+    crowd.judge(revoke.await.unwrap()).await
 }
 
 async fn clause_04_a_change_that_waited_past_the_expiry_revives_nothing(given: Context) {

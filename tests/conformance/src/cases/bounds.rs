@@ -1,4 +1,6 @@
 //! Clause 14: sizes that are legal everywhere, and bounds.
+//!
+//! The cases with megabytes run alone, and delete their sessions, which every scan would read.
 
 use session_core::JsonText;
 use session_core::store::record::EntryName;
@@ -15,21 +17,21 @@ use crate::sample::{Session, json, json_of, name, new_record, set};
 pub(super) fn cases() -> Vec<Case> {
     cases![
         /// Sets a value of 1 MiB, then loads it.
-        clause_14_a_value_of_1_mib_is_legal,
+        clause_14_a_value_of_1_mib_is_legal: Exclusive,
         /// Builds sessions of 4 MiB with `create` and with `apply`, then loads them.
-        clause_14_a_session_of_4_mib_is_legal,
+        clause_14_a_session_of_4_mib_is_legal: Exclusive,
         /// Builds sessions as large as the store's bounds allow, then loads them.
-        clause_14_a_session_at_the_stated_bounds_is_legal,
+        clause_14_a_session_at_the_stated_bounds_is_legal: Exclusive,
         /// Writes a value one byte over the bound, with `apply` and with `create`.
         clause_14_a_value_over_the_bound_changes_nothing,
         /// Exceeds the bound on a session's size, with `apply` and with `create`.
-        clause_14_a_session_over_the_bound_changes_nothing,
+        clause_14_a_session_over_the_bound_changes_nothing: Exclusive,
         /// Exceeds the bound on the number of entries, with `apply` and with `create`.
         clause_14_one_entry_too_many_changes_nothing,
         /// Signs in with an oversized value under a limit of one, then without that value.
         clause_14_a_sign_in_too_large_ends_nothing: OneLimit,
         /// Removes and sets entries of a full session in one change.
-        clause_14_what_a_change_removes_makes_room_for_what_it_sets,
+        clause_14_what_a_change_removes_makes_room_for_what_it_sets: Exclusive,
     ]
 }
 
@@ -45,6 +47,7 @@ async fn clause_14_a_value_of_1_mib_is_legal(given: Context) {
         record.get("a") == Some(value.as_str()),
         "1 MiB came back otherwise"
     );
+    given.delete(id).await;
 }
 
 /// Returns entries of exactly `session_bytes` in all, with names of four bytes and values of at
@@ -164,6 +167,7 @@ async fn clause_14_a_session_over_the_bound_changes_nothing(given: Context) {
     if bounds.value_bytes == 1 << 20 {
         is_too_large(&given, &full, change).await;
     }
+    given.delete(full.id).await;
 
     let mut entries = entries_of(bounds.session_bytes, bounds.value_bytes);
     entries.push((name("x"), json("1")));
@@ -221,4 +225,5 @@ async fn clause_14_what_a_change_removes_makes_room_for_what_it_sets(given: Cont
     let change = Change::new().clear().set(name("y"), json_of(1 << 20));
     let record = given.apply(full.id, &change, None).await.applied();
     expect_eq!(record.entries().count(), 1);
+    given.delete(full.id).await;
 }

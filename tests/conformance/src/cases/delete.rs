@@ -4,10 +4,13 @@
 use session_core::Timeouts;
 use session_core::store::{Change, NewRecord, Remember};
 
+use super::crowd::{ABOVE_EVERY_BATCH, expect_ended};
 use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
+use crate::edges::edge_ids;
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
+use crate::failure::with_value;
 use crate::sample::{
     json_of, millis, mins, name, new_record, promote, renew, renew_softly, set, sorted, together,
     touch, try_sign_in,
@@ -22,7 +25,7 @@ pub(super) fn cases() -> Vec<Case> {
         /// Deletes a new session, then its predecessor after many changes.
         clause_13_delete_works_on_a_session_never_touched_and_on_one_much_used,
         /// Deletes a session of 4 MiB.
-        clause_13_delete_works_on_a_huge_session,
+        clause_13_delete_works_on_a_huge_session: Exclusive,
         /// Deletes sessions 1 ms before they expire.
         clause_13_delete_works_a_millisecond_before_the_expiry: Clock,
         /// Deletes a session that has expired.
@@ -33,7 +36,7 @@ pub(super) fn cases() -> Vec<Case> {
         clause_13_delete_leaves_the_id_behind_and_the_secrets_only_if_told_to,
         /// Evicts, replaces and revokes sessions, then loads their tombstones.
         clause_13_a_revoke_and_a_limit_leave_nothing_but_the_id_behind: OneLimit,
-        /// Calls `delete_many` on 70 live sessions, a deleted one and an unused id, then again.
+        /// Calls `delete_many` on 1,010 ids, of which the last 70 are live, then on those again.
         clause_13_delete_many_ends_each_session_once_and_says_which,
     ]
 }
@@ -52,8 +55,13 @@ async fn can_be_deleted(given: &Context, id: session_core::SessionId) {
 async fn clause_13_delete_ends_once_and_says_so(given: Context) {
     expect_eq!(given.delete(fresh_id()).await, false);
 
-    let visitor = given.visitor().await;
-    can_be_deleted(&given, visitor.id).await;
+    for id in edge_ids() {
+        with_value(format!("the id {id}"), async {
+            given.visitor_at(id, Timeouts::default()).await;
+            can_be_deleted(&given, id).await;
+        })
+        .await;
+    }
 
     let (subject, user) = given.some_user().await;
     can_be_deleted(&given, user.id).await;
@@ -207,10 +215,18 @@ async fn clause_13_delete_many_ends_each_session_once_and_says_which(given: Cont
         live.push(given.visitor().await.id);
     }
 
-    // Only the first call appends anything.
-    let ids = [&[deleted, fresh_id()], &live[..]].concat();
+    // A store may refuse so many at once, but must not drop any silently.
+    let mut all = vec![deleted];
+    all.resize_with(ABOVE_EVERY_BATCH - live.len(), fresh_id);
+    all.extend(&live);
     let mut ended = Vec::new();
-    for ids in [&ids[..], &ids[..], &[]] {
+    if given.store().delete_many(&all, &mut ended).await.is_ok() {
+        expect_ended(&given, "`delete_many`", &live).await;
+    }
+
+    // No session is reported twice.
+    let ids = [&[deleted, fresh_id()], &live[..]].concat();
+    for ids in [&ids[..], &[]] {
         given.store().delete_many(ids, &mut ended).await.unwrap();
         expect_eq!(sorted(ended.clone()), sorted(live.clone()));
     }

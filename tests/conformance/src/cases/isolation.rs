@@ -26,15 +26,15 @@ pub(super) fn cases() -> Vec<Case> {
         /// Ends a session in each of two stores, while reading the feed of the second.
         clause_15_a_neighbours_feed_tells_of_its_own_sessions_only: Neighbour + Watch + Exclusive,
         /// Two handles take turns to write and to read.
-        clause_16_what_one_handle_wrote_the_other_reads: SecondHandle,
+        clause_16_what_one_handle_wrote_the_other_reads: SecondHandle + Load,
         /// Deletes and revokes through one handle, then uses the sessions through another.
-        clause_16_what_one_handle_ended_is_dead_to_the_other: SecondHandle,
+        clause_16_what_one_handle_ended_is_dead_to_the_other: SecondHandle + Load,
         /// Signs in through each handle in turn, under a limit of one.
-        clause_16_a_limit_holds_over_all_handles: SecondHandle + OneLimit,
+        clause_16_a_limit_holds_over_all_handles: SecondHandle + OneLimit + Load,
         /// Uses tickets of one handle before and after a revoke through another.
-        clause_16_a_ticket_and_a_fence_hold_over_all_handles: SecondHandle,
+        clause_16_a_ticket_and_a_fence_hold_over_all_handles: SecondHandle + Load,
         /// Makes 200 calls at once, of which 40 set an entry and 40 sign in.
-        clause_16_a_burst_of_calls_ends_with_an_answer_to_each,
+        clause_16_a_burst_of_calls_ends_with_an_answer_to_each: Exclusive,
         /// Reads the `facts` of each handle, and the error for an oversized session.
         facts_state_what_the_store_is,
     ]
@@ -226,6 +226,7 @@ async fn clause_16_a_limit_holds_over_all_handles(given: Context) {
         let store = given.handle(round);
         let (id, admission) = try_sign_in(&store, &subject, &new_record(), end_oldest(1)).await;
         expect_eq!(admission.admitted().1, Vec::from_iter(before.replace(id)));
+        expect_eq!(listed(&*given.handle(round + 1), &subject).await, [id]);
     }
 }
 

@@ -11,6 +11,7 @@ use session_core::store::{
 use session_core::{LimitPolicy, Timeouts};
 use tokio::task::yield_now;
 
+use super::crowd::expect_ended;
 use crate::case::Case;
 use crate::context::{Context, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded, ExpectRefusal};
@@ -318,6 +319,7 @@ async fn clause_11_a_lower_limit_ends_as_many_as_it_takes(given: Context) {
     let (id, ended) = sign_in(&given, &subject, end_oldest(2)).await;
     let order = oldest_first(&sessions);
     expect_eq!(sorted(ended), sorted(order[..4].iter().copied()));
+    expect_ended(&given, "`sign_in` under a limit", &order[..4]).await;
     expect_eq!(given.listed(&subject).await, sorted([order[4], id]));
 }
 

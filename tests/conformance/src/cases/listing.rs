@@ -7,6 +7,7 @@ use session_core::Timeouts;
 use session_core::store::{Change, NewRecord, Record, Remember, Subject};
 use tokio::task::yield_now;
 
+use super::crowd::{Crowd, expect_ended};
 use super::limit::end_oldest;
 use crate::case::Case;
 use crate::context::{Context, fresh_secret, fresh_subject};
@@ -22,19 +23,19 @@ pub(super) fn cases() -> Vec<Case> {
         /// Changes two sessions, then compares the list with their loads.
         clause_10_what_is_listed_is_the_summary_of_what_load_reads,
         /// Lists sessions with many or large entries.
-        clause_10_a_list_has_no_entries_of_the_application_however_large,
+        clause_10_a_list_has_no_entries_of_the_application_however_large: Exclusive,
         /// Lists a subject after each delete and revoke.
         clause_10_what_ended_is_listed_no_more,
         /// Creates an anonymous session in a subject's shard, then lists and revokes the subject.
         clause_10_an_anonymous_session_is_never_listed,
         /// Signs in 300 times, lists the sessions, then revokes all but one.
-        clause_10_three_hundred_sessions_are_all_listed,
+        clause_10_three_hundred_sessions_are_all_listed: Exclusive,
         /// Lists a subject while six tasks sign in, change and delete its other sessions.
         clause_10_a_session_that_lives_throughout_is_in_every_list,
         /// Twelve tasks each sign in and list at once, eight times.
-        clause_10_a_session_is_listed_once_its_sign_in_has_returned,
+        clause_10_a_session_is_listed_once_its_sign_in_has_returned: Load,
         /// Twelve tasks each delete a session and list at once, twice.
-        clause_10_a_session_is_not_listed_once_its_end_has_returned,
+        clause_10_a_session_is_not_listed_once_its_end_has_returned: Load,
         /// Signs in with the id of an expired session, then loads and lists it.
         clause_10_a_session_under_the_id_of_one_that_expired_is_listed: Clock + IdsAgain,
     ]
@@ -134,6 +135,9 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
         listed == expected,
         "a list has other entries than the reserved ones"
     );
+
+    // Every later scan would read them.
+    given.store().revoke(&subject, None).await.unwrap();
 }
 
 async fn clause_10_what_ended_is_listed_no_more(given: Context) {
@@ -166,37 +170,20 @@ async fn clause_10_an_anonymous_session_is_never_listed(given: Context) {
 }
 
 async fn clause_10_three_hundred_sessions_are_all_listed(given: Context) {
-    let subject = fresh_subject();
+    let crowd = Crowd::sign_in(&given, 300).await;
+    crowd
+        .expect_listed(&given.listed(&crowd.subject).await)
+        .await;
 
-    let ids = together(30, |task| {
-        let store = given.handle(task);
-        let subject = subject.clone();
-        let ids: Vec<_> = (0..10).map(|_| given.id_of(&subject)).collect();
-        async move {
-            let ticket = store.ticket(&subject).await.unwrap();
-            for id in &ids {
-                // Each session needs its own ticket: a retry with the same one ends the earlier
-                // session.
-                let ticket = session_core::Ticket::new(
-                    subject.clone(),
-                    ticket.fence().clone(),
-                    ticket.issued_at(),
-                );
-                store
-                    .sign_in(&ticket, *id, &new_record(), None)
-                    .await
-                    .admitted_alone();
-            }
-            ids
-        }
-    })
-    .await;
-
-    let ids = sorted(ids.concat());
-    expect_eq!(given.listed(&subject).await, ids);
-
-    let ended = given.store().revoke(&subject, Some(ids[0])).await.unwrap();
-    expect_eq!(sorted(ended), ids[1..]);
+    let (kept, others) = crowd.ids.split_first().unwrap();
+    let ended = given
+        .store()
+        .revoke(&crowd.subject, Some(*kept))
+        .await
+        .unwrap();
+    expect_ended(&given, "`revoke`", others).await;
+    expect_eq!(sorted(ended), others);
+    expect_eq!(given.listed(&crowd.subject).await, [*kept]);
 }
 
 async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Context) {

@@ -7,7 +7,9 @@ use session_core::store::{Change, Freshness, REMEMBERED, Record, Remember, Sessi
 
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
+use crate::edges::LONG_LIVES;
 use crate::expect::{ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded};
+use crate::failure::with_value;
 use crate::sample::{
     Session, json, millis, mins, name, new_record, promote, renew, renew_softly, secs, set, touch,
 };
@@ -22,7 +24,7 @@ pub(super) fn cases() -> Vec<Case> {
         clause_02_apply_returns_the_records_before_and_after,
         /// Creates, renews and touches sessions at odd milliseconds, then loads them.
         clause_02_every_instant_is_kept_to_the_millisecond: Clock,
-        /// Creates sessions with timeouts of odd milliseconds, then loads them.
+        /// Creates sessions with timeouts of odd milliseconds and of many days, then loads them.
         clause_02_every_limit_in_time_is_kept_to_the_millisecond,
         /// Sets 1,000 entries in one change, then loads them.
         clause_02_a_thousand_entries_come_back,
@@ -210,6 +212,24 @@ async fn clause_02_every_limit_in_time_is_kept_to_the_millisecond(given: Context
         expect_eq!(header.deadline, header.created_at + timeouts.absolute());
         expect_eq!(header.idle, timeouts.idle());
         expect_eq!(header.renewal, timeouts.renewal());
+    }
+
+    for life in LONG_LIVES {
+        let value = format!("a lifetime of {life:?}. Does a TTL overflow 32 bits of milliseconds?");
+        with_value(value, async {
+            let subject = fresh_subject();
+            let timeouts = Timeouts::new(life).without_idle();
+            let visitor = given.visitor_for(timeouts).await;
+            let user = given.user_for(&subject, timeouts).await;
+
+            for id in [visitor.id, user.id] {
+                given.change(id, set("a", "1").touch()).await;
+                let record = given.load(id).await.live();
+                expect_eq!(record.expires_at(), record.created_at() + life);
+            }
+            expect_eq!(given.listed(&subject).await, [user.id]);
+        })
+        .await;
     }
 }
 

@@ -5,6 +5,7 @@ mod atomicity;
 mod bounded;
 mod bounds;
 mod create;
+mod crowd;
 mod delete;
 mod eviction;
 mod expiry;

@@ -20,7 +20,7 @@ pub(super) fn cases() -> Vec<Case> {
         clause_05_two_processes_never_both_apply_to_one_revision: SecondProcess,
         clause_11_two_processes_keep_one_limit: OneLimit + SecondProcess,
         clause_12_two_processes_let_no_sign_in_escape_a_revoke: SecondProcess,
-        clause_16_two_processes_read_each_others_writes: SecondProcess,
+        clause_16_two_processes_read_each_others_writes: SecondProcess + Load,
     ]
 }
 

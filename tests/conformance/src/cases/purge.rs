@@ -8,6 +8,7 @@ use session_core::store::{Consistency, Record, SessionId, SessionStore};
 
 use crate::case::Case;
 use crate::context::{Context, fresh_subject};
+use crate::edges::edge_ids;
 use crate::expect::{ExpectAdmission, ExpectLoaded};
 use crate::sample::{millis, mins, set};
 
@@ -40,9 +41,11 @@ async fn purge_removes_what_expired_and_nothing_else(given: Context) {
     }
 
     let mut expired = Vec::new();
-    for _ in 0..10 {
+    for _ in 0..12 {
         expired.push(given.user_for(&subject, brief()).await.id);
-        expired.push(given.visitor_for(brief()).await.id);
+    }
+    for id in edge_ids() {
+        expired.push(given.visitor_at(id, brief()).await.id);
     }
 
     expire_and_purge(&given, &expired, 1000).await;

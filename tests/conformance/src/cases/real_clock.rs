@@ -11,6 +11,7 @@ use tokio::time::sleep;
 
 use crate::case::Case;
 use crate::context::{Context, fresh_subject};
+use crate::edges::LONG_LIVES;
 use crate::sample::{millis, mins, secs, set, touch};
 
 pub(super) fn cases() -> Vec<Case> {
@@ -66,8 +67,14 @@ async fn clause_08_real_clock_sessions_expire_neither_early_nor_late(given: Cont
     for life in [1_000, 1_250, 1_500, 1_750] {
         sessions.push(given.visitor_for(Timeouts::new(millis(life))).await);
     }
-    let longest = Timeouts::new(Timeouts::MAX_ABSOLUTE).without_idle();
-    sessions.push(given.visitor_for(longest).await);
+
+    // Each has a subject of its own, because the index by subject may have a TTL too.
+    let mut users = Vec::new();
+    for life in LONG_LIVES {
+        let subject = fresh_subject();
+        let timeouts = Timeouts::new(life).without_idle();
+        users.push((life, given.user_for(&subject, timeouts).await.id, subject));
+    }
 
     let mut has_millis = false;
     for _ in 0..20 {
@@ -102,6 +109,15 @@ async fn clause_08_real_clock_sessions_expire_neither_early_nor_late(given: Cont
         has_millis,
         "The store's clock must count milliseconds, but gives whole seconds."
     );
+
+    for (life, id, subject) in users {
+        let is_live = matches!(given.load(id).await.unwrap(), LoadOutcome::Live(_));
+        assert!(
+            is_live && given.listed(&subject).await == [id],
+            "A session with a lifetime of {life:?} was gone or unlisted after 2 s. \
+             Does a TTL overflow 32 bits of milliseconds?"
+        );
+    }
 }
 
 async fn clause_18_real_clock_purges_hand_over_each_expired_session_once(given: Context) {

@@ -1,18 +1,21 @@
 //! Clause 12: a revoke takes effect at one instant, for what lives and for what is under way.
 
 use session_core::store::sign_in::TICKET_LIFE;
-use session_core::store::{SessionId, SignInOutcome, Ticket};
+use session_core::store::{SessionId, SignInOutcome, Subject, Ticket};
 use tokio::task::yield_now;
 
+use super::crowd::expect_ended;
 use super::purge::purge_all;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_subject};
+use crate::edges::{edge_ids_in, edge_subjects};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
+use crate::failure::with_value;
 use crate::sample::{json_of, listed, millis, mins, name, new_record, secs, sorted, together};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
-        /// Revokes five sessions, beside a visitor and another subject in the same shard.
+        /// Revokes five sessions beside others in their shard, then those in the outermost shards.
         clause_12_revoking_ends_every_session_of_the_subject_and_no_other,
         /// Revokes all sessions but one, then tries an older ticket.
         clause_12_revoking_spares_the_session_named,
@@ -81,6 +84,30 @@ async fn clause_12_revoking_ends_every_session_of_the_subject_and_no_other(given
     given.load(visitor).await.live();
 
     expect_eq!(given.store().revoke(&subject, None).await.unwrap(), []);
+
+    for subject in edge_subjects(&given) {
+        let shard = given.id_of(&subject).shard();
+        let value = format!("a subject in the shard {}", shard.number());
+        with_value(value, is_revoked(&given, &subject, &edge_ids_in(shard))).await;
+    }
+}
+
+/// Signs a subject in with these ids, which are sorted, then lists and revokes it.
+async fn is_revoked(given: &Context, subject: &Subject, ids: &[SessionId]) {
+    // A run that failed may have left sessions.
+    given.store().revoke(subject, None).await.unwrap();
+    for id in ids {
+        let ticket = given.ticket(subject).await;
+        given.sign_in(&ticket, *id, None).await.admitted_alone();
+    }
+    expect_eq!(given.listed(subject).await, ids);
+
+    let older = given.ticket(subject).await;
+    given.store().revoke(subject, None).await.unwrap();
+    for id in ids {
+        given.load(*id).await.ended();
+    }
+    is_refused(given, &older).await;
 }
 
 async fn clause_12_revoking_spares_the_session_named(given: Context) {
@@ -365,7 +392,9 @@ async fn clause_12_concurrent_revokes_end_each_session_once(given: Context) {
             }
         });
 
-        expect_eq!(sorted(ended.await.concat()), sorted(ids));
+        let ended = ended.await.concat();
+        expect_ended(&given, "`revoke`", &ids).await;
+        expect_eq!(sorted(ended), sorted(ids));
     }
 }
 

@@ -7,6 +7,7 @@ use session_core::store::{Record, SessionId, SessionStore};
 
 use crate::case::Case;
 use crate::context::{Context, fresh_subject};
+use crate::edges::edge_ids;
 use crate::sample::{mins, set, sorted};
 
 const PAGE: usize = 100;
@@ -19,7 +20,7 @@ pub(super) fn cases() -> Vec<Case> {
         scan_finds_nothing_that_ended: Scan,
         /// Lets one of two sessions expire, then scans.
         scan_finds_nothing_that_expired: Scan + Clock,
-        /// Creates five sessions, then scans with limits of 1 to 3.
+        /// Creates eight sessions with extreme ids, then scans from each, with limits of 1 to 3.
         scan_keeps_to_its_limit: Scan,
     ]
 }
@@ -121,30 +122,31 @@ async fn scan_finds_nothing_that_expired(given: Context) {
 }
 
 async fn scan_keeps_to_its_limit(given: Context) {
-    let mut ours = Vec::new();
-    for _ in 0..5 {
-        ours.push(given.visitor().await.id);
+    let ours = sorted(edge_ids());
+    for id in &ours {
+        given.visitor_at(*id, Timeouts::default()).await;
     }
-
-    let ours = sorted(ours);
-    let store = &**given.store();
-    let scan = store.abilities().scan.unwrap();
+    let scan = given.store().abilities().scan.unwrap();
 
     for limit in 1..4 {
         let page = scan.scan(None, limit).await.unwrap();
         expect_eq!(page.len(), limit);
-        for id in &ours {
-            let page = scan.scan(Some(*id), limit).await.unwrap();
-            assert!(page.len() <= limit, "a page exceeds its limit of {limit}");
-            assert!(
-                page.iter().all(|(found, _)| found > id),
-                "ids follow `after`"
-            );
-        }
     }
 
-    // Sessions of other cases may lie between two of ours, but the next of ours must not be
-    // skipped.
-    let next = scan.scan(Some(ours[0]), 1).await.unwrap();
-    assert!(next[0].0 <= ours[1], "a scan skipped a live session");
+    let [lowest, highest] = [0x00, 0xff].map(|byte| SessionId::from_bytes([byte; 16]));
+    let starts = [&[lowest], &ours[..], &[highest]].concat();
+    for (at, after) in starts.into_iter().enumerate() {
+        let limit = 1 + at % 3;
+        let page = scan.scan(Some(after), limit).await.unwrap();
+        assert!(page.len() <= limit, "a page exceeds its limit of {limit}");
+        for (id, _) in &page {
+            assert!(*id > after, "a scan after {after} returned {id}");
+        }
+
+        // Sessions of other cases may come first, but the next of ours must not be skipped.
+        if let Some(next) = ours.get(at) {
+            let is_reached = page.first().is_some_and(|(id, _)| id <= next);
+            assert!(is_reached, "a scan after {after} skipped {next}");
+        }
+    }
 }

@@ -6,6 +6,7 @@ use session_core::store::{Change, Subject};
 use crate::case::Case;
 use crate::context::{Context, fresh_id};
 use crate::expect::{ExpectCreation, ExpectLoaded};
+use crate::failure::with_value;
 use crate::sample::{json, name, new_record, set};
 
 pub(super) fn cases() -> Vec<Case> {
@@ -105,6 +106,11 @@ async fn clause_14_every_json_text_comes_back_byte_for_byte(given: Context) {
     is_exact(applied).await;
 }
 
+/// Any of these may be the separator in a store's keys, or a wildcard in its queries.
+fn punctuation() -> impl Iterator<Item = char> {
+    ('!'..='~').filter(char::is_ascii_punctuation)
+}
+
 /// Names with every byte that UTF-8 can have but NUL, and of every length up to the longest.
 fn names() -> Vec<String> {
     let chars = ('\u{1}'..='\u{17f}').chain(['\u{800}', '\u{FFFD}', '\u{FEFF}', '\u{1F600}']);
@@ -121,6 +127,8 @@ fn names() -> Vec<String> {
     names.push("../../etc/passwd".to_owned());
     names.push("{tag}:*?[a-z]\r\n$1".to_owned());
     names.push("\u{ff}".repeat(127));
+    names.push("entry".to_owned());
+    names.extend(punctuation().map(|mark| format!("entry{mark}name")));
     names
 }
 
@@ -145,7 +153,9 @@ async fn clause_14_every_name_comes_back_byte_for_byte(given: Context) {
         let clear = half
             .iter()
             .fold(Change::new(), |change, text| change.remove(name(text)));
-        expect_eq!(given.change(id, clear).await.entries().count(), 0);
+        given.change(id, clear).await;
+        let record = given.load(id).await.live();
+        expect_eq!(record.entries().next(), None, "an entry after its removal");
     }
 }
 
@@ -189,25 +199,15 @@ async fn clause_14_names_that_look_alike_are_different(given: Context) {
     }
 }
 
-async fn clause_14_every_subject_is_kept_apart(given: Context) {
-    // Fresh on every run, so that a shared server may hold those of other runs.
-    let tail = fresh_id().to_string();
+/// Unusual and similar subjects, which all contain `id`.
+fn subjects(id: &str) -> Vec<String> {
     let odd = [
         "",
         " ",
-        "%",
-        "_",
-        "*",
-        "?",
         "{a}",
         "[a-z]",
-        "'",
-        "\"",
-        "\\",
         "\r\n",
         "\t",
-        ":",
-        "|",
         "é",
         "e\u{301}",
         "\u{1F600}",
@@ -221,32 +221,70 @@ async fn clause_14_every_subject_is_kept_apart(given: Context) {
         "$1",
         "..",
     ];
+    let mut subjects: Vec<_> = odd.iter().map(|odd| format!("{odd}{id}{odd}")).collect();
 
-    let mut subjects: Vec<_> = odd.iter().map(|odd| format!("{odd}{tail}{odd}")).collect();
-    subjects.push(tail.repeat(7));
-    subjects.push(format!("{tail}{}", "\u{1F600}".repeat(55)));
-    subjects.push(format!("{tail}{}", "x".repeat(MAX_NAME_BYTES - tail.len())));
-    subjects.push(format!(
-        "{tail}{}",
-        "x".repeat(MAX_NAME_BYTES - tail.len() - 1)
-    ));
+    for mark in punctuation() {
+        subjects.push(format!("{mark}{id}{mark}"));
+        // A search for the first subject by its prefix would also find this one.
+        subjects.push(format!("{id}{mark}x"));
+    }
 
+    subjects.push(id.repeat(7));
+    subjects.push(format!("{id}{}", "\u{1F600}".repeat(55)));
+    for len in [MAX_NAME_BYTES, MAX_NAME_BYTES - 1] {
+        subjects.push(format!("{id}{}", "x".repeat(len - id.len())));
+    }
+    subjects
+}
+
+async fn clause_14_every_subject_is_kept_apart(given: Context) {
+    // Fresh on every run, so that a shared server may hold those of other runs.
+    let unique = fresh_id().to_string();
+    let shown = |subject: &Subject| {
+        let text = subject.as_str().replace(&unique, "<id>");
+        let beginning: String = text.chars().take(20).collect();
+        format!(
+            "the subject {beginning:?} of {} bytes",
+            subject.as_str().len()
+        )
+    };
+
+    // A subject that the store alters fails here, before it turns up in another's list.
     let mut users = Vec::new();
-    for text in &subjects {
+    for text in subjects(&unique) {
         let subject = Subject::new(text).unwrap();
-        users.push((given.user(&subject).await.id, subject));
+        let id = with_value(shown(&subject), async {
+            let id = given.user(&subject).await.id;
+            let is_listed = given.listed(&subject).await.contains(&id);
+            assert!(
+                is_listed,
+                "Its session is not listed. Is the subject cut or altered?"
+            );
+            let record = given.load(id).await.live();
+            expect_eq!(record.subject(), Some(subject.as_str()));
+            id
+        })
+        .await;
+        users.push((id, subject));
     }
 
     for (id, subject) in &users {
-        expect_eq!(given.listed(subject).await, [*id], "{subject:?}");
-        expect_eq!(
-            given.load(*id).await.live().subject(),
-            Some(subject.as_str())
-        );
-    }
+        with_value(shown(subject), async {
+            let list = given.listed(subject).await;
+            for (other, owner) in &users {
+                let is_mixed_up = other != id && list.contains(other);
+                assert!(
+                    !is_mixed_up,
+                    "Its list has the session of {}.",
+                    shown(owner)
+                );
+            }
+            expect_eq!(list, [*id], "its list, after other subjects were revoked");
 
-    for (id, subject) in &users {
-        let ended = given.store().revoke(subject, None).await.unwrap();
-        expect_eq!(ended, [*id], "{subject:?}");
+            let ended = given.store().revoke(subject, None).await.unwrap();
+            given.load(*id).await.ended();
+            expect_eq!(ended, [*id], "the ids that `revoke` returned");
+        })
+        .await;
     }
 }

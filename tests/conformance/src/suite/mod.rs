@@ -1,5 +1,6 @@
 //! The suite: which store is tested, with what, and how its cases are run.
 
+mod needs;
 mod program;
 mod set_up;
 
@@ -14,15 +15,15 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use session_core::ManualClock;
 use session_core::store::record::Revision;
-use session_core::store::{ClockSource, Consistency, SharedStore};
+use session_core::store::{Consistency, SharedStore};
 use tokio::runtime::Runtime;
 use tokio::sync::{OnceCell, RwLock};
 
-use crate::backend::{Backend, Kind};
+use crate::backend::Backend;
 use crate::case::{Case, Need};
 use crate::cases;
-use crate::context::{Context, OpenBounded};
-use crate::gaps;
+use crate::context::{Context, OpenBounded, Refuse};
+use crate::load::{Work, run_under_load};
 use crate::opened::Opened;
 use crate::outages::{Seen, Situation, Surroundings};
 
@@ -45,6 +46,8 @@ pub struct Suite {
     run_scenario: Option<RunScenario>,
     /// As `run_scenario`, and judges the waits too.
     run_scenario_timed: Option<RunScenario>,
+    work: Option<Work>,
+    refuse: Option<Refuse>,
     consistency: Consistency,
     is_across_nodes: bool,
     has_workers: bool,
@@ -111,6 +114,8 @@ impl Suite {
             bounded: None,
             run_scenario: None,
             run_scenario_timed: None,
+            work: None,
+            refuse: None,
             consistency: Consistency::Linearizable,
             is_across_nodes: false,
             has_workers: false,
@@ -133,6 +138,8 @@ impl Suite {
     /// [`Consistency::Eventual`], and returns from each once all nodes have acknowledged it. Cases
     /// about calls that exclude each other though they are made at the same time, or that are
     /// dropped before they return, are then ignored: they are in one order through one node alone.
+    ///
+    /// For a database of several nodes that must keep the whole contract, use [`Suite::nodes`].
     pub const fn across_nodes(mut self) -> Self {
         self.is_across_nodes = true;
         self
@@ -272,11 +279,17 @@ impl Suite {
         }
 
         let opened = self.open.get().await?;
-        if let Some(reason) = case.needs.iter().find_map(|need| lacks(opened, *need)) {
+        if let Some(reason) = case
+            .needs
+            .iter()
+            .find_map(|need| needs::lacks(opened, *need))
+        {
             return Ok(Outcome::Ignored(reason.to_owned()));
         }
 
         let context = self.context(case, opened).await?;
+        let is_under_load =
+            case.needs.contains(&Need::Load) && (self.has_nodes() || self.work.is_some());
 
         // Cases share the store and its clock, so one that moves the clock would expire the
         // sessions of the others.
@@ -286,8 +299,10 @@ impl Suite {
             Need::Exclusive,
             Need::SecondProcess,
             Need::Proxy,
+            Need::Refusals,
         ];
-        let (_alone, _among_others) = if case.needs.iter().any(|need| alone.contains(need)) {
+        let is_alone = is_under_load || case.needs.iter().any(|need| alone.contains(need));
+        let (_alone, _among_others) = if is_alone {
             (Some(self.gate.write().await), None)
         } else if case.needs.contains(&Need::Surroundings) {
             // It has a store of its own.
@@ -296,7 +311,12 @@ impl Suite {
             (None, Some(self.gate.read().await))
         };
 
-        let run = AssertUnwindSafe((case.run)(context)).catch_unwind();
+        let run = if is_under_load {
+            run_under_load(case, context).boxed()
+        } else {
+            (case.run)(context)
+        };
+        let run = AssertUnwindSafe(run).catch_unwind();
         let seeded = |why: &str| format!("{why} (SESSION_CONFORMANCE_SEED={})", self.seed);
         match tokio::time::timeout(self.timeout, run).await {
             Ok(Ok(Outcome::Failed(why))) => Err(seeded(&why)),
@@ -330,70 +350,13 @@ impl Suite {
             neighbour,
             bounded: self.bounded.clone(),
             run_scenario: self.run_scenario.clone(),
+            work: self.work.clone(),
+            refuse: self.refuse.clone(),
             clock: self.clock.clone(),
             consistency: self.consistency,
             is_across_nodes: self.is_across_nodes,
             seed: self.seed,
         })
-    }
-
-    /// The reason why a case with this need does not apply, as far as is known without opening the
-    /// store.
-    fn lacks(&self, need: Need) -> Option<&'static str> {
-        let kind = self.backend.as_ref().map(|backend| backend.kind);
-        match need {
-            Need::Clock | Need::InjectedClock if self.clock.is_none() => {
-                Some(gaps::TEST_CLOCK.reason)
-            }
-            Need::RunningClock if self.clock.is_some() => Some(gaps::RUNNING_CLOCK.reason),
-            Need::OneNode if self.is_across_nodes => Some(
-                "it is about calls at the same time, which are in one order through one node alone",
-            ),
-            Need::Neighbour if self.neighbour.is_none() => Some(gaps::NEIGHBOUR.reason),
-            Need::Workers if !self.has_workers => Some(gaps::WORKERS.reason),
-            Need::Bounded if self.bounded.is_none() => Some(gaps::BOUNDED.reason),
-            Need::Surroundings if self.run_scenario.is_none() => Some(gaps::OUTAGES.reason),
-            Need::SecondHandle | Need::SecondProcess | Need::Proxy
-                if !matches!(
-                    self.consistency,
-                    Consistency::Linearizable | Consistency::PerSession
-                ) =>
-            {
-                Some(gaps::EVENTUAL.reason)
-            }
-            Need::SecondProcess if kind.is_none() || self.id.is_none() => {
-                Some(gaps::SECOND_PROCESS.reason)
-            }
-            Need::Proxy if kind.is_none() => Some(gaps::PROXY.reason),
-            Need::Proxy if kind == Some(Kind::File) => Some("a store in a file has no network"),
-            Need::SecondProcess | Need::Proxy => self.lacks(Need::RunningClock),
-            Need::IdsAgain if self.consistency == Consistency::Eventual => {
-                Some("nodes of a cluster keep what they know of an id, which is used once anyway")
-            }
-            Need::OneInstant if self.consistency == Consistency::PerSession => {
-                Some("it is about calls on all sessions of a subject at one instant")
-            }
-            Need::OneLimit if self.consistency == Consistency::PerSession => Some(
-                "it is about a limit on all sessions of a subject, not on those in each of its stores",
-            ),
-            _ => None,
-        }
-    }
-}
-
-/// The reason why a case with this need does not apply to the opened store.
-fn lacks(opened: &Opened, need: Need) -> Option<&'static str> {
-    let store = &opened.handles()[0];
-    let abilities = store.abilities();
-    match need {
-        Need::SecondHandle if opened.handles().len() < 2 => Some(gaps::SECOND_HANDLE.reason),
-        Need::InjectedClock if !matches!(store.facts().clock, ClockSource::Process(_)) => {
-            Some("the store goes by its server's clock, which a test clock only stands in for")
-        }
-        Need::Watch if abilities.watch.is_none() => Some("the store has no Watch"),
-        Need::Scan if abilities.scan.is_none() => Some("the store has no Scan"),
-        Need::Purge if abilities.purge.is_none() => Some(gaps::PURGE.reason),
-        _ => None,
     }
 }
 
@@ -423,6 +386,10 @@ impl Once {
             .await
             .as_ref()
             .map_err(Clone::clone)
+    }
+
+    fn has_failed(&self) -> bool {
+        matches!(self.opened.get(), Some(Err(_)))
     }
 }
 

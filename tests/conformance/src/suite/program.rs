@@ -8,7 +8,8 @@ use libtest_mimic::{Arguments, Completion, Failed, FormatSetting, Trial};
 use parking_lot::Mutex;
 
 use super::{Outcome, Suite};
-use crate::gaps::Report;
+use crate::case::{Case, Need};
+use crate::gaps::{self, Report};
 use crate::outages::Situation;
 use crate::process;
 
@@ -47,11 +48,7 @@ impl Suite {
             let suite = Arc::clone(&suite);
             let report = Arc::clone(report);
             trials.push(Trial::ignorable_test(name, move || {
-                let outcome = suite.run(&case);
-                if let Outcome::Ignored(reason) = &outcome {
-                    report.lock().note(&suite_name, reason);
-                }
-                completion(outcome)
+                suite.run_and_report(&case, &suite_name, &report)
             }));
         }
 
@@ -65,6 +62,34 @@ impl Suite {
             }
         }
         trials
+    }
+
+    fn run_and_report(
+        &self,
+        case: &Case,
+        suite_name: &str,
+        report: &Mutex<Report>,
+    ) -> Result<Completion, Failed> {
+        let outcome = self.run(case);
+        let mut report = report.lock();
+
+        match &outcome {
+            Outcome::Ignored(reason) => report.note(suite_name, reason),
+            // One failure says why. The same again for each case would bury it.
+            Outcome::Failed(_) if self.open.has_failed() => {
+                if report.has(suite_name, gaps::UNOPENED) {
+                    return Ok(Completion::ignored());
+                }
+                report.note(suite_name, gaps::UNOPENED.reason);
+            }
+            _ if case.needs.contains(&Need::Load) => {
+                if let Some(gap) = self.gap_under_load() {
+                    report.note(suite_name, gap.reason);
+                }
+            }
+            _ => {}
+        }
+        completion(outcome)
     }
 }
 

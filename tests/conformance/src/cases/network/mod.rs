@@ -1,6 +1,7 @@
-//! The contract while the network fails. A call may return an error, but never a false outcome.
+//! The contract while the network fails or the server refuses. A call may return an error, but
+//! never a false outcome.
 //!
-//! These cases need only the server's address. The outage scenarios ask for more: that users
+//! Most cases need only the server's address. The outage scenarios ask for more: that users
 //! notice as little as possible.
 
 mod link;
@@ -12,12 +13,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use session_core::store::{ApplyOutcome, Clock as _};
+use session_core::store::{Applied, ApplyOutcome, Clock as _, ErrorKind, StoreError};
 use session_core::{SystemClock, Timeouts};
 use tokio::time::{sleep, timeout};
 
 use self::link::{BLOCKED, Link, Sweep};
-use self::probe::Call;
+use self::probe::{Call, Probe};
+use super::crowd::{ABOVE_EVERY_BATCH, Crowd};
 use super::processes::LOCK_HINT;
 use crate::case::Case;
 use crate::context::Context;
@@ -30,6 +32,7 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         clause_03_network_breaks_at_each_step_of_a_read: Proxy,
         clause_03_network_refuses_all_connections: OneLimit + Proxy,
+        clause_03_a_refusal_by_the_server_is_an_error: OneLimit + Refusals,
         clause_04_network_delays_a_change_past_a_sign_out: Proxy + SecondProcess,
         clause_04_network_delays_a_change_past_the_expiry: Proxy,
         clause_06_network_breaks_at_each_step_of_a_create: Proxy,
@@ -92,7 +95,80 @@ async fn clause_06_network_breaks_at_each_step_of_a_sign_in(given: Context) -> R
 }
 
 async fn clause_06_network_breaks_at_each_step_of_a_revoke(given: Context) -> Result<(), Gap> {
-    break_at_each_step(&given, Call::Revoke).await
+    break_at_each_step(&given, Call::Revoke).await?;
+    stall_a_large_revoke(&given).await
+}
+
+/// Holds the requests of a revoke, and looks at what a break there would leave behind. A real break
+/// would need new sessions each time.
+async fn stall_a_large_revoke(given: &Context) -> Result<(), Gap> {
+    let link = Link::open(given).await?;
+    let crowd = Crowd::sign_in(given, ABOVE_EVERY_BATCH).await;
+
+    let mut interception = link.proxy.intercept();
+    let mut revoke = crowd.start_revoke(Arc::clone(&link.store));
+    let mut requests = 0;
+    let mut next_look = 0;
+
+    let revoked = loop {
+        let chunk = tokio::select! {
+            chunk = interception.next() => chunk,
+            revoked = &mut revoke => break revoked.unwrap(),
+        };
+        if chunk.direction == Direction::Reply {
+            continue;
+        }
+
+        // A store may send a request for each row, and the revoke must still end in time.
+        if requests == next_look {
+            next_look += 1 + next_look / 16;
+            if timeout(BLOCKED, crowd.expect_one_instant()).await.is_err() {
+                next_look *= 4;
+            }
+        }
+        requests += 1;
+    };
+    drop(interception);
+
+    crowd.judge(revoked).await
+}
+
+async fn clause_03_a_refusal_by_the_server_is_an_error(given: Context) -> Result<(), Gap> {
+    let mut probes = Vec::new();
+    for call in Call::READS.into_iter().chain(Call::WRITES) {
+        probes.push(Probe::new(&given, call).await);
+    }
+
+    // A store may retry until the server accepts requests again.
+    given.set_refusing(true).await;
+    let mut calls = pin!(join_all(
+        probes.iter().map(|probe| probe.start(given.store()))
+    ));
+    let early = timeout(secs(3), &mut calls).await;
+    given.set_refusing(false).await;
+
+    let mut was_refused = early.is_err();
+    let replies = match early {
+        Ok(replies) => replies,
+        Err(_) => calls.await,
+    };
+
+    for (probe, reply) in probes.iter().zip(replies) {
+        let reply = reply.unwrap();
+        was_refused |= reply.is_err();
+        let reply = reply.map_err(|error| as_unavailable(&error));
+        probe.judge("was refused by the server", &reply).await;
+    }
+    was_refused.then_some(()).ok_or(gaps::NOTHING_REFUSED)
+}
+
+/// A refusal may be an error of any kind, such as `Config` for a missing table.
+fn as_unavailable(error: &StoreError) -> StoreError {
+    let unavailable = StoreError::new(error.store(), ErrorKind::Unavailable);
+    match error.applied() {
+        Applied::No => unavailable,
+        Applied::Unknown => unavailable.unknown(),
+    }
 }
 
 /// A driver that retries reads hides a single broken connection.
