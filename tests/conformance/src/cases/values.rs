@@ -127,8 +127,10 @@ fn names() -> Vec<String> {
     names.push("../../etc/passwd".to_owned());
     names.push("{tag}:*?[a-z]\r\n$1".to_owned());
     names.push("\u{ff}".repeat(127));
-    names.push("entry".to_owned());
+
+    // The prefix comes last, so that a failure shows the name that was cut, and not its victim.
     names.extend(punctuation().map(|mark| format!("entry{mark}name")));
+    names.push("entry".to_owned());
     names
 }
 

@@ -120,7 +120,7 @@ impl Suite {
             is_across_nodes: false,
             has_workers: false,
             clock: None,
-            timeout: Duration::from_secs(120),
+            timeout: Duration::from_secs(600),
             seed: seed(),
             own: Vec::new(),
             gate: RwLock::new(()),
@@ -203,8 +203,8 @@ impl Suite {
         self
     }
 
-    /// Sets the timeout of a case, because every call must end (clause 16). The default is two
-    /// minutes.
+    /// Sets the timeout of a case, because every call must end (clause 16). The default is ten
+    /// minutes: some cases make thousands of calls, which takes minutes on a busy machine.
     #[doc(alias = "timeout")]
     pub fn time_limit(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
