@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use session_http::SameSite;
+
 use crate::browser::{Browser, Seen};
-use crate::program::{Program, Step};
-use crate::rows::Difference;
+use crate::program::{Program, Setup, Step};
+use crate::rows::{CSRF_REFUSAL, Difference};
 use crate::world::{Peer, Reply};
 
 /// Something that a user or a handler can see.
@@ -51,7 +53,7 @@ pub(crate) async fn compare<P: Peer>(
                 browser.app.switch(moves_at > 0).await;
             }
             ours.push(browser.play(step).await);
-            let (aspects, has_diverged) = differences(step, &theirs[at], &ours[at]);
+            let (aspects, has_diverged) = differences(setup, step, &theirs[at], &ours[at]);
             for aspect in aspects {
                 let difference = Difference {
                     aspect,
@@ -72,7 +74,7 @@ pub(crate) async fn compare<P: Peer>(
 }
 
 /// Also returns `true` if the sessions differ from now on, so that no more can be compared.
-fn differences(step: &Step, theirs: &Seen, ours: &Seen) -> (Vec<Aspect>, bool) {
+fn differences(setup: &Setup, step: &Step, theirs: &Seen, ours: &Seen) -> (Vec<Aspect>, bool) {
     if theirs.page.status != ours.page.status {
         return (vec![Aspect::Page], true);
     }
@@ -87,7 +89,7 @@ fn differences(step: &Step, theirs: &Seen, ours: &Seen) -> (Vec<Aspect>, bool) {
     // The peer has stored what the bridge has refused, and the entries are equal by chance.
     if ours.log.contains("dropped")
         || ours.log.contains("was refused, because")
-        || ours.log.contains("with_unsafe_methods")
+        || setup.same_site == Some(SameSite::None) && ours.log.contains(CSRF_REFUSAL)
     {
         return (Vec::new(), true);
     }

@@ -7,6 +7,9 @@ use crate::compare::Aspect;
 use crate::program::{Call, End, Feature, Framework, KEYS, Life, Origin, Setup, Step, Visit};
 use crate::world::{Entries, USER};
 
+/// The log of every request that the CSRF check refuses. The advice on `SameSite=None` comes once.
+pub(crate) const CSRF_REFUSAL: &str = "nothing shows that it comes from this application";
+
 /// A difference in the last of these steps.
 pub(crate) struct Difference<'a> {
     pub(crate) aspect: Aspect,
@@ -74,7 +77,7 @@ impl Difference<'_> {
                     && is_unproven
                     && is_forbidden
                     && is_unchanged
-                    && self.lacks("with_unsafe_methods"),
+                    && self.lacks(CSRF_REFUSAL),
             ),
             (
                 "cross-site write",

@@ -23,6 +23,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_cookie_that_is_set_while_all_are_signed_out_works_exactly_if_it_is_listed,
         a_late_response_leaves_a_newer_cookie_alone,
         a_sign_in_under_way_brings_nothing_back_that_was_signed_out,
+        a_sign_in_as_the_same_user_does_not_outrun_a_sign_out,
         of_two_renewals_at_once_one_sets_the_cookie_that_works,
         of_two_sign_ins_at_once_either_cookie_works,
         of_many_requests_at_the_renewal_interval_one_gets_a_new_cookie,
@@ -197,14 +198,27 @@ async fn a_late_response_leaves_a_newer_cookie_alone(given: Given) {
 /// SECURITY 24
 async fn a_sign_in_under_way_brings_nothing_back_that_was_signed_out(given: Given) {
     let world = given.world().await;
-    let alice = world.signed_in("alice").await;
-    world.play(with(post("/"), &alice), insert_2).await;
-    let out = world.play(with(post("/"), &alice), sign_out);
-    let (signed_in, out) = around(&world, with(post("/"), &alice), as_alice, out).await;
+    let visitor = world.visitor().await;
+    let out = world.play(with(post("/"), &visitor), sign_out);
+    let (signed_in, out) = around(&world, with(post("/"), &visitor), as_alice, out).await;
     assert_eq!(out.status(), 200);
     let again = cookie(&signed_in).unwrap();
     assert_eq!(world.subject(&again).await.as_deref(), Some("alice"));
     assert_eq!(world.n(&again).await, None);
+}
+
+/// SECURITY 119
+async fn a_sign_in_as_the_same_user_does_not_outrun_a_sign_out(given: Given) {
+    let world = given.world().await;
+    let alice = world.signed_in("alice").await;
+    let out = world.play(with(post("/"), &alice), sign_out);
+
+    let (refused, out) = around(&world, with(post("/"), &alice), as_alice, out).await;
+
+    assert_eq!(out.status(), 200);
+    assert_eq!(refused.status(), 401);
+    assert_eq!(cookie(&refused), None);
+    assert_eq!(world.how_many("alice").await, 0);
 }
 
 /// SECURITY 27
