@@ -11,8 +11,7 @@ use axum::response::Response;
 use crate::app::App;
 
 const WARNING: &str = "On an http:// address, this browser drops the demo's cookie, so nobody \
-    stays signed in. Restart the demo with --insecure-cookies: cargo run -p demo -- \
-    --insecure-cookies";
+    stays signed in. Restart the demo with the flag --insecure-cookies.";
 
 tokio::task_local! {
     /// `true` while a page is made for such a browser.

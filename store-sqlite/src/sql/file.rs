@@ -124,8 +124,8 @@ const LOST_FILE: &str = "the file was deleted or replaced: put it back; or stop 
 
 const LOST_LOG: &str = "the file's write-ahead log (-wal) or its index (-shm) was deleted or \
     replaced, and the newest changes may be lost: stop all programs that use the file, run `PRAGMA \
-    integrity_check`, and start them again. Other programs delete the log if this one has opened \
-    the file without SQLite, as for a copy or a download";
+    integrity_check`, start them again, and repeat the last sign-outs. Other programs delete the \
+    log if this one has opened the file without SQLite, as for a copy or a download";
 
 impl Watched {
     /// Notes the files of a connection that has read from its database. One in memory has none,
