@@ -6,8 +6,8 @@ use std::path::Path;
 /// A limit of at least this many bytes is how control groups of version 1 say "unlimited".
 const UNLIMITED: u64 = 1 << 60;
 
-/// Returns the lowest memory limit of this process's control groups, in bytes. One beyond the address
-/// space is no limit.
+/// Returns the lowest memory limit of this process's control groups, in bytes. One beyond the
+/// address space is no limit.
 pub(crate) fn limit() -> Option<usize> {
     limit_below(Path::new("/"))
 }

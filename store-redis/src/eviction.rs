@@ -1,9 +1,9 @@
 //! Sessions whose index was evicted.
 //!
 //! A revoke finds a subject's sessions by its index. If the server has evicted that, they could no
-//! longer be signed out. So on a server that may evict, such an *orphan* has ended, and the first
-//! call that meets it writes its tombstone. Checking each use also keeps the index from being
-//! evicted before its sessions.
+//! longer be signed out. So on a server that may evict, such an *unindexed* session has ended, and
+//! the first call that meets it writes its tombstone. Checking each use also keeps the index from
+//! being evicted before its sessions.
 
 use redis::FromRedisValue as _;
 use session_core::store::wait::Deadline;
@@ -16,7 +16,7 @@ use crate::shared::Shared;
 
 impl Shared {
     /// Returns whether a session is missing from its subject's index, on a server that may evict.
-    pub(crate) async fn is_orphan(
+    pub(crate) async fn is_unindexed(
         &self,
         id: SessionId,
         record: &Record,
@@ -48,8 +48,8 @@ impl Shared {
         Ok(!members.iter().any(|member| id_of(member) == Some(id)))
     }
 
-    /// Ends an orphan, so that caches and servers of earlier releases refuse it, too.
-    pub(crate) async fn end_orphan(
+    /// Ends an unindexed session, so that caches and servers of earlier releases refuse it, too.
+    pub(crate) async fn end_unindexed(
         &self,
         id: SessionId,
         deadline: Deadline,
@@ -62,7 +62,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Ends a session that is about to be changed, if it is an orphan.
+    /// Ends a session that is about to be changed, if it is unindexed.
     pub(crate) async fn check_index(
         &self,
         id: SessionId,
@@ -70,7 +70,7 @@ impl Shared {
         deadline: Deadline,
     ) -> Result<(), StoreError> {
         if let Some(seen) = seen
-            && !self.is_orphan(id, seen, deadline).await?
+            && !self.is_unindexed(id, seen, deadline).await?
         {
             return Ok(());
         }

@@ -81,10 +81,10 @@ impl Shared {
     ) -> Result<LoadOutcome, StoreError> {
         let outcome = self.load_stored(id, deadline).await?;
         if let LoadOutcome::Live(record) = &outcome
-            && self.is_orphan(id, record, deadline).await?
+            && self.is_unindexed(id, record, deadline).await?
         {
             // Another call may have ended it since it was read, and left a fuller tombstone.
-            Box::pin(self.end_orphan(id, deadline)).await?;
+            Box::pin(self.end_unindexed(id, deadline)).await?;
             return self.load_stored(id, deadline).await;
         }
         Ok(outcome)

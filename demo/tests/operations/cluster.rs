@@ -36,7 +36,8 @@ impl Cluster {
         ])
     }
 
-    /// Starts a node in this process that has the certificates, and keeps dialling the first server.
+    /// Starts a node in this process that has the certificates, and keeps dialling the first
+    /// server.
     async fn start_stranger(&self, builder: ClusterStoreBuilder) -> ClusterStore {
         let files = ["ca.pem", "node.pem", "node.key"];
         let [authority, chain, key] = files.map(|file| self.certificates.path().join(file));

@@ -177,7 +177,8 @@ impl SessionHandle {
             .is_ok_and(|(owner, _)| owner == subject);
         if is_same_user {
             self.authenticate().await?;
-            // If that has ended it, the handler had not asked who is signed in.
+            // The check runs once for each request. So if it has ended the session just now, the
+            // handler had not asked who is signed in, and does not rely on it.
             own = own.filter(|_| self.session_as(subject.as_str()).is_some());
         }
 
