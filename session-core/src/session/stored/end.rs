@@ -214,7 +214,7 @@ impl Sessions {
         noted.map(|()| ended).map_err(StoreError::unknown)
     }
 
-    /// Has the store revoke a subject, and reports the ends. If its reply is lost, `listed` are
+    /// Revokes a subject in the store, and reports the ends. If its reply is lost, `listed` are
     /// the sessions that it has probably ended.
     pub(super) async fn revoke_in_store(
         &self,
