@@ -1,5 +1,4 @@
-//! What nodes tell each other about the membership, beside its protocol: whom a call is meant for,
-//! and their briefings.
+//! Searches and briefings: the facts about the membership that nodes exchange beside its protocol.
 
 use std::net::SocketAddr;
 

@@ -128,8 +128,8 @@ impl Model<'_> {
             .max(Truth::from(attempt.was_retried || attempt.may_have_lost_session).perhaps())
     }
 
-    /// Whether nothing but a sign-out of `user` everywhere, within the last minute, can have caused
-    /// an `end`.
+    /// Returns `true` if only a sign-out of `user` everywhere, within the last minute, can have
+    /// caused an `end`.
     pub(crate) fn is_by_recent_sign_out(&self, end: End, user: User) -> bool {
         self.revocations.iter().any(|revocation| {
             matches!(revocation.whom, Revoked::User { user: of, except: None } if of == user)
