@@ -16,7 +16,7 @@ mod tier;
 use std::env;
 use std::process::{Command, ExitCode};
 
-use libtest_mimic::{Arguments, Trial};
+use libtest_mimic::{Arguments, Completion, Trial};
 use session_conformance::Suite;
 use test_support::postgres::Schema;
 
@@ -60,24 +60,25 @@ fn main() -> ExitCode {
         return suite.nodes(other_node).main();
     }
 
+    let always = |name, test: fn()| trial(name, true, test);
     let mut trials = vec![
-        trial("every_case_catches_a_fault", every_case_catches_a_fault),
-        trial("a_bypassed_proxy_is_reported", a_bypassed_proxy_is_reported),
-        trial("a_run_ends_with_its_gaps", a_run_ends_with_its_gaps),
-        trial("one_address_is_reported", one_address_is_reported),
-        trial("a_failed_open_is_one_failure", a_failed_open_is_one_failure),
+        always("every_case_catches_a_fault", every_case_catches_a_fault),
+        always("a_bypassed_proxy_is_reported", a_bypassed_proxy_is_reported),
+        always("a_run_ends_with_its_gaps", a_run_ends_with_its_gaps),
+        always("one_address_is_reported", one_address_is_reported),
+        always("a_failed_open_is_one_failure", a_failed_open_is_one_failure),
     ];
     for &(tier, fault, part, message) in PLANTED {
-        for case in cases().filter(|case| case.contains(part) && tier.runs(case)) {
+        for case in cases().filter(|case| case.contains(part)) {
             let name = format!("{case}::catches::{fault:?}");
-            trials.push(trial(&name, move || {
+            trials.push(trial(&name, tier.runs(case), move || {
                 assert_prints(fault, case, &["1 failed", message]);
             }));
         }
     }
-    for case in cases().filter(|case| Release.runs(case)) {
+    for case in cases() {
         let name = format!("{case}::passes_a_sound_store");
-        trials.push(trial(&name, move || {
+        trials.push(trial(&name, Release.runs(case), move || {
             assert_prints(Fault::None, case, &["ok. 1 passed"]);
         }));
     }
@@ -160,9 +161,12 @@ fn assert_prints(fault: Fault, filter: &str, expected: &[&str]) {
     }
 }
 
-fn trial(name: &str, test: impl FnOnce() + Send + 'static) -> Trial {
-    Trial::test(name, move || {
+fn trial(name: &str, is_in_tier: bool, test: impl FnOnce() + Send + 'static) -> Trial {
+    Trial::ignorable_test(name, move || {
+        if !is_in_tier {
+            return Ok(Completion::ignored_with("it is in a higher tier"));
+        }
         test();
-        Ok(())
+        Ok(Completion::Completed)
     })
 }
