@@ -1,6 +1,7 @@
-//! The number of crates that sessions add to an application.
+//! What people have to compile: for sessions in their application, and for our tests.
 
 use std::collections::BTreeSet;
+use std::process::Command;
 use std::time::Duration;
 
 use crate::process;
@@ -22,7 +23,12 @@ tokio = { version = "1", features = ["full"] }
 "#;
 
 pub(crate) fn check(context: &Context) -> Report {
-    Report::check(added(&context.workspace).and_then(|added| judge(&added)))
+    let workspace = &context.workspace;
+    let mut reuse = Command::new(workspace.root.join("xtask/reuse"));
+
+    Report::check(added(workspace).and_then(|added| judge(&added))).and(Report::check(
+        process::show(reuse.current_dir(&workspace.root)),
+    ))
 }
 
 fn judge(added: &[String]) -> Result<(), String> {

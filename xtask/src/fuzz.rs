@@ -50,7 +50,7 @@ pub(crate) fn step(context: &Context) -> Report {
 }
 
 fn fuzz(context: &Context, only: Option<&str>, time: Duration) -> Result<Report, String> {
-    process::show(program(context)?.arg("--no-run"))?;
+    process::show(program(context).arg("--no-run"))?;
     let mut names = targets(&context.workspace)?;
     names.retain(|name| only.is_none_or(|only| only == name));
     if names.is_empty() {
@@ -74,12 +74,12 @@ fn fuzz(context: &Context, only: Option<&str>, time: Duration) -> Result<Report,
 }
 
 /// The test of the corpus, compiled as a fuzzer.
-fn program(context: &Context) -> Result<Command, String> {
-    let mut command = cargo_test(context)?;
+fn program(context: &Context) -> Command {
+    let mut command = cargo_test(context);
     let compiler = context.workspace.root.join("xtask/fuzzing");
     command.env("RUSTC_WORKSPACE_WRAPPER", compiler);
     command.args(["--quiet", "--test", "kept"]);
-    Ok(command)
+    command
 }
 
 /// The fuzz targets, by the folders of their corpora.
@@ -98,7 +98,7 @@ fn one(context: &Context, name: &str, time: Duration) -> Result<(), String> {
     let (words, kept) = (fuzz.join("words"), fuzz.join("kept").join(name));
     let new = workspace.target.join("fuzz").join(name);
     std::fs::create_dir_all(&new).map_err(|error| error.to_string())?;
-    let mut command = program(context)?;
+    let mut command = program(context);
     command
         .env("SESSION_TEST_FUZZ", name)
         .arg("--")

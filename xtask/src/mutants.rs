@@ -17,6 +17,7 @@ use std::time::Duration;
 use crate::files::describe;
 use crate::process;
 use crate::steps::{Context, Report};
+use crate::tier::Tier;
 use crate::workspace::Workspace;
 
 /// One line that is replaced by another.
@@ -47,24 +48,28 @@ pub(crate) fn is_broken(line: usize) -> bool {
 }
 "#;
 
-/// The mutations of one crate, and the test that must catch them.
+/// The mutations of one crate, and the tests that must catch them.
 struct Subject {
     name: &'static str,
     mutations: &'static [Mutation],
-    /// The arguments of `cargo test`.
-    test: &'static [&'static str],
+    /// The arguments of `cargo test` that choose the test program.
+    program: &'static [&'static str],
+    /// Filters for its tests, the quickest first. A mutant that one catches is spared the others.
+    tests: &'static [&'static str],
 }
 
 const SUBJECTS: [Subject; 2] = [
     Subject {
         name: "session-core",
         mutations: &session_core::MUTATIONS,
-        test: &["-p", "test-histories", "--test", "histories"],
+        program: &["-p", "test-histories", "--test", "histories"],
+        tests: &[""],
     },
     Subject {
         name: "store-cluster",
         mutations: &cluster::MUTATIONS,
-        test: &["-p", "store-cluster", "--lib", "no_fault_loses"],
+        program: &["-p", "store-cluster", "--lib"],
+        tests: &["in_the_known_stories", "loses_an_acknowledged_change"],
     },
 ];
 
@@ -181,28 +186,30 @@ impl Lab {
         }
     }
 
-    /// Runs the test with this line broken, or none. Returns the violation that it found.
+    /// Runs the tests with this line broken, or none. Returns the first violation that they find.
     fn violation(&self, subject: &Subject, line: Option<usize>) -> Result<Option<String>, String> {
-        let mut test = self.cargo(subject);
-        if let Some(line) = line {
-            test.env(VARIABLE, line.to_string());
+        for filter in subject.tests {
+            let mut test = self.cargo(subject);
+            test.arg(filter)
+                .envs(line.map(|line| (VARIABLE, line.to_string())));
+
+            if let (false, said) = process::capture(&mut test, LIMIT)? {
+                let other = || format!("the test failed for another reason:\n{said}");
+                return violation(&said).map(Some).ok_or_else(other);
+            }
         }
-        match process::capture(&mut test, LIMIT)? {
-            (true, _) => Ok(None),
-            (false, said) => match violation(&said) {
-                Some(how) => Ok(Some(how)),
-                None => Err(format!("the test failed for another reason:\n{said}")),
-            },
-        }
+        Ok(None)
     }
 
     fn cargo(&self, subject: &Subject) -> Command {
         let target = self.original.target.join("mutants/target");
         let mut command = self.original.cargo(&["test"]);
         command
-            .args(subject.test)
+            .args(subject.program)
             .current_dir(&self.root)
             .env("CARGO_TARGET_DIR", target)
+            .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")
+            .env(Tier::VARIABLE, Tier::Release.name())
             .env("CARGO_TERM_COLOR", "never")
             .env("RUST_BACKTRACE", "0");
         command

@@ -56,43 +56,39 @@ pub(crate) type Variables = Vec<(&'static str, OsString)>;
 /// `cargo test` on the packages of the run's tier.
 ///
 /// Every call has the same packages, features and compiler, so that nothing is compiled twice.
-/// Above the quick tier, all packages are built, and the compiler is clippy's, which is rustc with
-/// more lints: `cargo clippy` and `cargo test` would compile everything once each.
-///
-/// # Errors
-///
-/// When a package declares its tiers wrongly.
-pub(crate) fn cargo_test(context: &Context) -> Result<Command, String> {
+/// The quick tier has those of plain `cargo test`. Above it, all packages are built, and the
+/// compiler is clippy's, which is rustc with more lints: `cargo clippy` and `cargo test` would
+/// compile everything once each.
+pub(crate) fn cargo_test(context: &Context) -> Command {
     let workspace = &context.workspace;
-    let mut command = workspace.cargo(&["test", "--workspace", "--all-features"]);
-    for member in workspace.members() {
-        if Tiers::of(member)?.default > Tier::Quick && context.tier == Tier::Quick {
-            command.args(["--exclude", &member.name]);
-        }
-    }
+    let mut command = workspace.cargo(&["test"]);
     if context.tier > Tier::Quick {
-        command.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+        let compiler = workspace.root.join("xtask/clippy");
+        command
+            .args(["--workspace", "--all-features"])
+            .env("RUSTC_WORKSPACE_WRAPPER", compiler);
     }
     // Its lines are read: they must be plain whatever the environment says.
     command.env("CARGO_TERM_COLOR", "never");
-    Ok(command)
+    command
 }
 
 /// Compiles the tests of the quick tier or, above it, every target of the workspace.
 ///
 /// # Errors
 ///
-/// When something does not compile, or clippy is missing.
+/// When something does not compile, clippy is missing, or a package declares its tiers wrongly.
 pub(crate) fn build(context: &Context) -> Result<Build, String> {
-    let mut command = cargo_test(context)?;
+    let mut quick = Vec::new();
+    for member in context.workspace.members() {
+        let tiers = Tiers::of(member)?;
+        quick.extend(test_programs(member).filter(|name| tiers.program(name) == Tier::Quick));
+    }
+
+    let mut command = cargo_test(context);
     if context.tier == Tier::Quick {
         command.arg("--lib");
-        for member in context.workspace.members() {
-            let tiers = Tiers::of(member)?;
-            for name in test_programs(member).filter(|name| tiers.program(name) == Tier::Quick) {
-                command.args(["--test", name]);
-            }
-        }
+        command.args(quick.into_iter().flat_map(|name| ["--test", name]));
     } else {
         let clippy = Command::new("clippy-driver").arg("--version").output();
         if !clippy.is_ok_and(|output| output.status.success()) {

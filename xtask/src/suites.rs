@@ -92,7 +92,7 @@ pub(crate) fn soak(context: &Context) -> Report {
 pub(crate) fn stories(context: &Context) -> Report {
     let is_chosen = |it: &Program| it.kind == Kind::Unit && it.package == "store-cluster";
     let all = vec![
-        ("CLUSTER_PAIRS", "1".into()),
+        ("CLUSTER_PAIRS", u32::MAX.to_string().into()),
         ("CLUSTER_STORIES", "200".into()),
     ];
     run(context, is_chosen, &["a_cluster_survives"], &all)
@@ -234,10 +234,7 @@ pub(crate) fn other_servers(context: &Context) -> Report {
 }
 
 pub(crate) fn doctests(context: &Context) -> Report {
-    let mut command = match cargo_test(context) {
-        Ok(command) => command,
-        Err(why) => return Report::check(Err(why)),
-    };
+    let mut command = cargo_test(context);
     cargo_tests(context, command.args(["--doc", "--no-fail-fast"]))
 }
 

@@ -25,11 +25,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use self::faults::Fault;
-use self::plan::{Plan, env_number};
+use self::plan::{Plan, sample_size};
 use self::world::{Event, REST_TIMEOUT, START_UP, World};
 
-/// The number of seeds, unless `CLUSTER_SEEDS` is set. They find every fault of
-/// `cargo xtask mutants`, the rarest with seed 141.
+/// The number of seeds in CI. They find every fault of `cargo xtask mutants`, the rarest with
+/// seed 141.
 const SEEDS: u64 = 145;
 
 /// The result of a run.
@@ -99,7 +99,7 @@ fn no_fault_loses_an_acknowledged_change_or_revives_an_ended_session() {
         return;
     }
 
-    let outcomes = run_all(env_number("CLUSTER_SEEDS").unwrap_or(SEEDS));
+    let outcomes = run_all(sample_size("CLUSTER_SEEDS", SEEDS));
     let failed = outcomes
         .iter()
         .find_map(|(seed, outcome)| Some((*seed, outcome.violation.as_ref()?)));

@@ -10,7 +10,7 @@ use session_core::{
     ManualClock, SessionError, SessionHandle, SessionId, Sessions, SignIn, Timeouts,
 };
 
-use super::plan::{Plan, env_number};
+use super::plan::{Plan, env_number, sample_size};
 use super::world::{Event, REST_TIMEOUT, START_UP, World};
 use crate::replica::tests::store::{Host, ReplicaStore};
 use crate::replica::{Effects, Now, Replica, ReplicaError};
@@ -22,7 +22,7 @@ const RULES: Repeats = Repeats {
     window: Duration::from_millis(WINDOW),
     forgive: false,
 };
-/// The number of seeds, unless `CLUSTER_SEEDS` is set.
+/// The number of seeds in CI.
 const SEEDS: u64 = 40;
 /// The number of tokens that a phone uses in a run.
 const TOKENS: u32 = 60;
@@ -195,7 +195,7 @@ async fn no_fault_signs_a_phone_out_or_hides_a_copied_token() {
     match env_number("CLUSTER_SEED") {
         Some(seed) => run(seed).await,
         None => {
-            for seed in 1..=env_number("CLUSTER_SEEDS").unwrap_or(SEEDS) {
+            for seed in 1..=sample_size("CLUSTER_SEEDS", SEEDS) {
                 run(seed).await;
             }
         }

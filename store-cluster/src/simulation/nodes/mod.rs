@@ -5,8 +5,8 @@
 //! last for longer than a tombstone lives, the world heals, and the cluster must recover.
 //!
 //! A seed determines the events and the calls. It does not determine the nodes' own random numbers,
-//! so a failure may need several runs to show again. `CLUSTER_PAIRS=1` plays every pair of events
-//! instead of a sample, and `CLUSTER_STORIES` sets the number of longer stories.
+//! so a failure may need several runs to show again. `CLUSTER_PAIRS` sets the largest number of
+//! pairs of events to play, and `CLUSTER_STORIES` the number of longer stories.
 
 mod checks;
 mod events;
@@ -18,13 +18,13 @@ use self::checks::SETTLE;
 use self::events::{Event, HOUR, Lasts, MINUTES, YEARS};
 use self::network::Outage;
 use self::world::{Verdict, World};
-use super::plan::env_number;
+use super::plan::sample_size;
 
 /// The seconds after which a tombstone may be removed.
 const TOMBSTONE: u64 = 70;
-/// One of so many pairs is played, unless `CLUSTER_PAIRS` is set.
-const PAIRS: u64 = 97;
-/// The number of longer stories, unless `CLUSTER_STORIES` is set.
+/// The number of pairs of events in CI.
+const PAIRS: u64 = 21;
+/// The number of longer stories in CI.
 const STORIES: u64 = 4;
 
 #[derive(Debug)]
@@ -147,12 +147,12 @@ fn a_cluster_survives_every_pair_of_events() {
         }
     }
 
-    let step = env_number("CLUSTER_PAIRS").unwrap_or(PAIRS);
-    let sample = pairs.iter().step_by(usize::try_from(step).unwrap());
+    let count = usize::try_from(sample_size("CLUSTER_PAIRS", PAIRS)).unwrap();
+    let sample = pairs.iter().step_by(pairs.len().div_ceil(count));
     play_all(sample.map(|pair| Story::on_three(pair)));
 }
 
 #[test]
 fn a_cluster_survives_longer_stories() {
-    play_all((1..=env_number("CLUSTER_STORIES").unwrap_or(STORIES)).map(Story::of));
+    play_all((1..=sample_size("CLUSTER_STORIES", STORIES)).map(Story::of));
 }

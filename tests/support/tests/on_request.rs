@@ -1,0 +1,47 @@
+//! Reports as ignored what plain `cargo test` leaves out: the packages that are no default members,
+//! and each test program with `test = false`, for the reason under `[package.metadata.on-request]`.
+
+use std::error::Error;
+use std::process::ExitCode;
+
+use cargo_metadata::{MetadataCommand, Package};
+use libtest_mimic::{Arguments, Completion, Trial};
+
+fn main() -> Result<ExitCode, Box<dyn Error>> {
+    let workspace = MetadataCommand::new().no_deps().exec()?;
+
+    let mut trials = Vec::new();
+    for package in &workspace.packages {
+        let targets = || package.targets.iter();
+        if !workspace.workspace_default_members.contains(&package.id) && targets().any(|it| it.test)
+        {
+            let reason = format!("it is in a higher tier: cargo test -p {}", package.name);
+            trials.push(ignored(&package.name, reason));
+        }
+        for program in targets().filter(|target| target.is_test() && !target.test) {
+            trials.push(on_request(package, &program.name)?);
+        }
+    }
+
+    // `cargo xtask test` runs them.
+    if std::env::var_os("SESSION_TEST_TIER").is_some() {
+        trials.clear();
+    }
+    Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
+}
+
+fn on_request(package: &Package, program: &str) -> Result<Trial, String> {
+    let name = format!("{}/{program}", package.name);
+    let reason = package
+        .metadata
+        .pointer(&format!("/on-request/{program}"))
+        .and_then(|reason| reason.as_str())
+        .ok_or_else(|| format!("{name} has no reason in [package.metadata.on-request]"))?;
+
+    let command = format!("cargo test -p {} --test {program}", package.name);
+    Ok(ignored(&name, format!("{reason}: {command}")))
+}
+
+fn ignored(name: &str, reason: String) -> Trial {
+    Trial::ignorable_test(name, || Ok(Completion::ignored_with(reason)))
+}
