@@ -58,7 +58,7 @@ impl Cause {
         /// These ignore a single case only for what a store, or its set-up, does not offer.
         const SUITES: [&str; 3] = ["/stores: ", "/conformance: ", "/outages: "];
         /// A case that a framework cannot offer, and the optional Wycheproof vectors.
-        const OPTIONAL: [&str; 3] = [NO_REASON, "is not supported", "VECTORS names no file"];
+        const OPTIONAL: [&str; 2] = ["is not supported", "VECTORS names no file"];
 
         let is_later = reason.starts_with("it is in a higher tier");
         let is_configuration = test.ends_with("::all_cases");
@@ -74,8 +74,6 @@ impl Cause {
         }
     }
 }
-
-const NO_REASON: &str = "no reason given";
 
 /// The importance of a line to somebody who watches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,7 +140,7 @@ impl Counts {
                 .strip_prefix(" (")
                 .map(|reason| reason.strip_suffix(')').unwrap_or(reason));
             let reason = reason.strip_prefix(", ").or(in_brackets);
-            self.ignore(name, reason.unwrap_or(NO_REASON));
+            self.ignore(name, reason.unwrap_or("no reason given"));
         }
         Line::Notable
     }

@@ -146,8 +146,8 @@ fn program(artifact: Artifact, package: &Package) -> Option<Program> {
     let (target, tiers) = (artifact.target, Tiers::of(package).ok()?);
     let (kind, tier) = match artifact.profile.test {
         true if target.is_test() => (Kind::Integration, tiers.program(&target.name)),
-        true if target.is_lib() || target.is_bin() => (Kind::Unit, tiers.default),
-        false if target.is_bin() => (Kind::Binary, tiers.default),
+        true if target.is_lib() || target.is_bin() => (Kind::Unit, Tier::Quick),
+        false if target.is_bin() => (Kind::Binary, Tier::Quick),
         _ => return None,
     };
     Some(Program {

@@ -2,7 +2,7 @@
 //!
 //! ```toml
 //! [package.metadata.tiers]
-//! default = "ci"     # of all its tests; "quick" if it says nothing
+//! default = "ci"     # of all its test programs; "quick" if it says nothing
 //! soak = "release"   # of one test program, which cannot be lower
 //! ```
 
@@ -37,11 +37,11 @@ impl Tier {
     }
 }
 
-/// The tiers of one package's tests.
+/// The tiers of one package's test programs. Its unit tests run whenever it is built.
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct Tiers {
     #[serde(default)]
-    pub(crate) default: Tier,
+    default: Tier,
     #[serde(flatten)]
     programs: BTreeMap<String, Tier>,
 }

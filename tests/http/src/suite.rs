@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use libtest_mimic::{Arguments, Failed, Trial};
+use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cases;
@@ -81,17 +81,18 @@ where
         let runtime = Arc::clone(&runtime);
 
         let missing = test_servers::missing(name);
-        if let Some(reason) = &missing {
-            eprintln!("{name} is ignored: {reason}");
-        }
 
         cases::all().into_iter().map(move |case| {
             let (given, runtime) = (given.clone(), Arc::clone(&runtime));
-            let is_unsupported = unsupported.contains(&case.name);
-            Trial::test(format!("{name}::{}", case.name), move || {
-                run(&runtime, &case, given)
+            let reason = if unsupported.contains(&case.name) {
+                Some("in this framework, it is not supported".to_owned())
+            } else {
+                missing.clone()
+            };
+            Trial::ignorable_test(format!("{name}::{}", case.name), move || match reason {
+                Some(reason) => Ok(Completion::ignored_with(reason)),
+                None => run(&runtime, &case, given).map(|()| Completion::Completed),
             })
-            .with_ignored_flag(is_unsupported || missing.is_some())
         })
     });
     libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()

@@ -8,14 +8,19 @@ use cargo_metadata::{MetadataCommand, Package};
 use libtest_mimic::{Arguments, Completion, Trial};
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
-    let workspace = MetadataCommand::new().no_deps().exec()?;
+    // Anywhere but in the root, the only default member is the package of the current folder.
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+    let workspace = MetadataCommand::new().current_dir(root).no_deps().exec()?;
+    if workspace.workspace_default_members.len() <= 1 {
+        return Err(format!("{root} is not the root of the workspace").into());
+    }
 
     let mut trials = Vec::new();
     for package in &workspace.packages {
         let targets = || package.targets.iter();
-        if !workspace.workspace_default_members.contains(&package.id) && targets().any(|it| it.test)
-        {
-            let reason = format!("it is in a higher tier: cargo test -p {}", package.name);
+        let is_default = workspace.workspace_default_members.contains(&package.id);
+        if !is_default && targets().any(|target| target.test || target.doctest) {
+            let reason = format!("it is no default member: cargo test -p {}", package.name);
             trials.push(ignored(&package.name, reason));
         }
         for program in targets().filter(|target| target.is_test() && !target.test) {

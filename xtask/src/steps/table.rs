@@ -263,7 +263,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "targets",
-        why: "all that plain `cargo test` builds compiles for Windows, macOS and Linux on Arm",
+        why: "the workspace, with its short tests, compiles for Windows, macOS and Linux on Arm",
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
