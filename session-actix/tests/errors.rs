@@ -1,9 +1,6 @@
 //! Errors of an application's own handlers and middleware: they pass the session's middleware.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! The session middleware beside actix-web's own, in both orders.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![cfg(test)]
 
 use std::convert::Infallible;
 

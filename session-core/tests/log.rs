@@ -1,7 +1,7 @@
 //! Warnings about a set-up that lacks a call. They appear once per process, so this is a program of
 //! its own, and each test plays the correct application first.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 use std::cell::RefCell;
 use std::io::Write;

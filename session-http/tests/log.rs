@@ -1,10 +1,7 @@
 //! Lines in the log that say why something cannot work. Most appear once per process, so this is a
 //! test binary of its own.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, Mutex};

@@ -1,7 +1,7 @@
 //! Warnings about the use of tokens. Each appears once per process, so this is a test binary of its
 //! own.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 use std::io;
 use std::sync::{Arc, Mutex};

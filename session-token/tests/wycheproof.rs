@@ -2,13 +2,7 @@
 //! `SESSION_TEST_JWS_VECTORS` names. Each is a test of its own; without the variable one shows as
 //! ignored.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Warnings about the set-up. Other tests would write them too, so this is a program of its own.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 use std::io;
 use std::sync::Mutex;

@@ -1,6 +1,6 @@
 //! A line in the log that appears once per process, so this is a program of its own.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 use std::io::Write;
 use std::sync::{Arc, Mutex};

@@ -1,11 +1,7 @@
 //! Three nodes that all take writes, while they fail: of Galera or, in the step `other-servers`, of
 //! Group Replication. The suite covers them while they are healthy.
 
-#![allow(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 use std::time::Duration;
 

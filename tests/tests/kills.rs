@@ -4,12 +4,7 @@
 //! `SESSION_TEST_KILLS` sets how many processes are killed, by default 40, and 200 before a
 //! release.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 use std::any::Any;
 use std::collections::HashMap;

@@ -1,13 +1,7 @@
 //! Tokens on two servers: each store is opened twice, with connections of its own. The cases are 1
 //! to 5 of the table in `docs/tokens-reference.md`. Then tokens and links in a full store.
 
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 use std::time::Duration;
 

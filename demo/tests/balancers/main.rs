@@ -2,13 +2,7 @@
 //! return to the server that has their session, while servers are drained, hang, fail and come
 //! back.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 mod caching;
 mod failures;

@@ -1,13 +1,7 @@
 //! The files of `docs/containers` as they stand: the image, and three servers of it as Compose and
 //! as Kubernetes start them.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 mod compose;
 mod kubernetes;

@@ -1,13 +1,7 @@
 //! The demo while its store is down: its flags, its log, `/healthz` and `/metrics`. The stores
 //! themselves go through outages in `tests/tests/outages`.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 mod metrics;
 mod redis;

@@ -2,14 +2,8 @@
 //!
 //! How sessions behave over HTTP in any application is tested in `tests/http`.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::disallowed_methods,
-    reason = "a test that cannot go on has failed, and real servers use the real clock"
-)]
+#![cfg(test)]
+#![allow(clippy::disallowed_methods, reason = "real servers use the real clock")]
 
 mod api;
 mod bad_input;

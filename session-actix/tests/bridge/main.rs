@@ -1,10 +1,7 @@
 //! One application, written for actix-session and actix-identity, on the middleware of
 //! actix-session and on the bridge.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 // The name that the crate has in an application, for `guide`.
 extern crate actix_session_0_11 as actix_session;

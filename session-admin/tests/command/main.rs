@@ -1,11 +1,7 @@
 //! The command `sessions`, as people and scripts call it.
 
 #![cfg(unix)]
-#![allow(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "a test may panic"
-)]
+#![cfg(test)]
 
 mod application;
 mod encryption;

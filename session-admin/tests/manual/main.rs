@@ -2,12 +2,7 @@
 //! are in `demo/tests/operations`.
 
 #![cfg(unix)]
-#![allow(
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test may panic"
-)]
+#![cfg(test)]
 
 mod backups;
 mod command;

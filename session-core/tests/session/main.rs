@@ -1,13 +1,7 @@
 //! The lifecycle above a memory store: verdicts, sign-in, renewal, ends, lost responses, unknown
 //! outcomes.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 #![allow(
     clippy::disallowed_methods,
     reason = "what a vouched id opens is tested here"

@@ -1,13 +1,7 @@
 //! The contract's own functions: records and changes, the limit on sign-ins, batches, and the texts
 //! of names, ids and tokens.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod admission;
 mod batching;

@@ -1,11 +1,7 @@
 //! Every credential against every ending. Each cell tries a read, a write and a sign-out, with and
 //! without the store's shortcuts.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod client;
 mod endings;

@@ -1,12 +1,6 @@
 //! The request step, the response step and CSRF protection, without any framework.
 
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 mod cookie_key;
 mod cookies;

@@ -1,12 +1,6 @@
 //! Tokens above a memory store, by a clock of the test's own.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 #![allow(
     clippy::disallowed_methods,
     reason = "sessions are opened by their id to see what tokens make of them"

@@ -1,10 +1,7 @@
 //! One application, written for tower-sessions, axum-login and axum-messages, on the layer of
 //! tower-sessions and on the bridge.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 mod adoption;
 mod app;

@@ -1,10 +1,7 @@
 //! Sessions in tower services, and applications tested in this process. `tests/http.rs` has all
 //! that holds for every framework.
 
-#![allow(
-    clippy::unwrap_used,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 mod csrf;
 #[cfg(all(feature = "anyhow", feature = "testing"))]

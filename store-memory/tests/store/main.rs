@@ -1,12 +1,7 @@
 //! Promises of this store that the conformance suite cannot see: its bounds, and memory that is
 //! given back.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "these are tests"
-)]
+#![cfg(test)]
 
 mod bounds;
 mod expiry;

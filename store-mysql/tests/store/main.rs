@@ -1,12 +1,6 @@
 //! A store and its servers: batches, failover, locks, the feed, privileges and settings.
 
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod batching;
 mod connections;

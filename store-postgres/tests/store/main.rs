@@ -1,12 +1,6 @@
 //! A store and its server: batches, connections, locks, plans, privileges, tables and cleanup.
 
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod batching;
 mod cleanup;

@@ -1,12 +1,6 @@
 //! A store and its file: locks, damage, full disks, backups and cleanup.
 
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::unwrap_used,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod files;
 #[cfg(unix)]

@@ -7,11 +7,7 @@
     feature = "redis",
     feature = "sqlite"
 ))]
-#![allow(
-    clippy::indexing_slicing,
-    clippy::unwrap_used,
-    reason = "a test may panic"
-)]
+#![cfg(test)]
 
 mod options;
 mod tls;

@@ -1,6 +1,6 @@
 //! Containers are removed when the process that started them ends, however early.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};

@@ -5,11 +5,7 @@
 //! `SESSION_TEST_SEEDS=20000 cargo test --test differential -- --nocapture` plays more programs,
 //! and `SESSION_TEST_SEED=17,42` only these.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test stops where something is not as it must be"
-)]
+#![cfg(test)]
 
 mod actix;
 mod browser;

@@ -6,7 +6,7 @@
     unexpected_cfgs,
     reason = "`cargo xtask fuzz` sets `fuzzing`, which cargo does not know"
 )]
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 use peak_alloc::PeakAlloc;
 use test_fuzz::Target;

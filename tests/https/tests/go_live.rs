@@ -1,6 +1,6 @@
 //! The nginx file of "Before you go live", in front of two servers, with curl as the client.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![cfg(test)]
 
 use std::fs;
 use std::process::Command;

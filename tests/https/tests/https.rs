@@ -4,7 +4,7 @@
 //! provider is compiled in as well. So a store that enables another one breaks every such
 //! application that adds the store.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![cfg(test)]
 #![allow(
     deprecated,
     reason = "applications call `builder`, and it is what panics"

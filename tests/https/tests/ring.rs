@@ -1,6 +1,6 @@
 //! An application on `ring` keeps working when it adds our stores. It is in `../ring`.
 
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![cfg(test)]
 
 use std::path::Path;
 use std::process::Command;

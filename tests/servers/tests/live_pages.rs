@@ -1,11 +1,7 @@
 //! Live pages behind HAProxy and nginx, with the configurations in `docs/balancers`: events arrive
 //! when they are sent, and a WebSocket stays open while nobody speaks.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};

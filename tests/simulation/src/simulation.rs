@@ -1,13 +1,7 @@
 //! One simulation of the whole product: a seed makes a story, the story is played on real servers
 //! in simulated time, and a model checks every answer. See the README beside this folder.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod coverage;
 mod generate;

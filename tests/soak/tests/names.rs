@@ -4,12 +4,7 @@
 //! The test runs itself once more, in a network and with a `resolv.conf` of its own, where it
 //! answers DNS questions.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 use std::net::{Ipv4Addr, UdpSocket};
 use std::process::{Command, ExitCode};

@@ -2,12 +2,7 @@
 //!
 //! The second process needs `Suite::main`, so each test runs this program again, as the author's.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod store;
 #[path = "../stores/tier.rs"]

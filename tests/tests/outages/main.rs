@@ -16,13 +16,7 @@
 //!
 //! All gate on outcomes, and none is retried. Only the ignored `timing::` tests judge waits.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 /// Makes a module's `trials()` of its async test functions.
 macro_rules! tests {

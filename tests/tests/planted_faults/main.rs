@@ -2,11 +2,7 @@
 //! the cases named for it. No case is left that catches nothing. Each case runs alone, on an empty
 //! store. `--nocapture` shows what the cases say. The tier `ci` runs one fault for each clause.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod atomicity;
 mod capabilities;

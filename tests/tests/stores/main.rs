@@ -3,13 +3,7 @@
 //! The name of a case begins with that of its store: `cargo test --test stores -- redis_cluster::`
 //! runs the suite on one, whatever its [tier].
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod cached;
 mod cluster;

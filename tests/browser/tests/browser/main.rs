@@ -1,12 +1,6 @@
 //! The demo in a real browser: its cookie store, its caches, its back button, its scripts.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 mod accounts;
 mod any_tab;

@@ -1,13 +1,7 @@
 //! Sessions that a release wrote still work in the current stores. So will those of the current
 //! code, once it is recorded.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 use compat_data::accounts::Accounts;
 use compat_data::proofs::Application;

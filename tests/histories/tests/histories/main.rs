@@ -1,12 +1,7 @@
 //! Random histories, by more seeds than the conformance suite has time for.
 //! `SESSION_TEST_SEED=<seed>` runs one history alone, as a failure prints it.
 
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    reason = "a test fails by panicking"
-)]
+#![cfg(test)]
 
 mod concurrent;
 mod sequential;

@@ -1,7 +1,7 @@
 //! A minute, or less, of each target of `cargo xtask soak`, and of sign-ins from two processes. The
 //! cluster's incidents take three minutes, because one has to outlast a tombstone.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+#![cfg(test)]
 
 mod sign_in_limit;
 

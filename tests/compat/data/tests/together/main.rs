@@ -3,13 +3,7 @@
 //!
 //! `SESSION_TEST_SECONDS` sets the time under load, 20 seconds by default.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "a test that cannot go on has failed"
-)]
+#![cfg(test)]
 
 mod links;
 #[path = "../../../../../demo/tests/support/mod.rs"]
