@@ -1,7 +1,11 @@
-//! Finding files, and naming them in errors.
+//! Finding, reading and copying files, with their names in errors.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
 use std::{fs, io};
+
+use crate::process;
 
 /// A file, or the files in a folder and those below it, sorted.
 pub(crate) fn all(path: &Path) -> io::Result<Vec<PathBuf>> {
@@ -33,6 +37,33 @@ pub(crate) fn find(folder: &Path, ending: &str) -> Vec<PathBuf> {
     }
     found.sort();
     found
+}
+
+/// Replaces the folder `copy` with the files of a checkout that git does not ignore.
+pub(crate) fn copy_checkout(root: &Path, copy: &Path) -> Result<(), String> {
+    if copy.exists() {
+        fs::remove_dir_all(copy).map_err(describe(copy))?;
+    }
+
+    let mut git = Command::new("git");
+    git.args(["ls-files", "--cached", "--others", "--exclude-standard"]);
+    let files = process::output(git.current_dir(root), Duration::from_secs(30))?;
+
+    // git still lists a file whose removal is not staged.
+    for file in files.lines().filter(|file| root.join(file).exists()) {
+        let to = copy.join(file);
+        fs::create_dir_all(to.with_file_name("")).map_err(describe(&to))?;
+        fs::copy(root.join(file), &to).map_err(describe(&to))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn read(path: &Path) -> Result<String, String> {
+    fs::read_to_string(path).map_err(describe(path))
+}
+
+pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
+    fs::write(path, text).map_err(describe(path))
 }
 
 pub(crate) fn describe(path: &Path) -> impl Fn(io::Error) -> String {

@@ -9,12 +9,11 @@
 mod cluster;
 mod session_core;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::files::describe;
+use crate::files::{self, read, write};
 use crate::process;
 use crate::steps::{Context, Report};
 use crate::tier::Tier;
@@ -158,10 +157,7 @@ struct Lab {
 impl Lab {
     fn set_up(original: Workspace) -> Result<Self, String> {
         let root = original.target.join("mutants/workspace");
-        if root.exists() {
-            fs::remove_dir_all(&root).map_err(describe(&root))?;
-        }
-        copy(&original.root, &root, &original.target)?;
+        files::copy_checkout(&original.root, &root)?;
         Ok(Self { root, original })
     }
 
@@ -230,33 +226,6 @@ fn violation(said: &str) -> Option<String> {
         }
     }
     None
-}
-
-/// Copies a folder, but not what is built in it nor what git keeps.
-fn copy(from: &Path, to: &Path, target: &Path) -> Result<(), String> {
-    fs::create_dir_all(to).map_err(describe(to))?;
-    for entry in fs::read_dir(from).map_err(describe(from))? {
-        let entry = entry.map_err(describe(from))?;
-        let (path, name) = (entry.path(), entry.file_name());
-        if path == target || name == "target" || name == ".git" {
-            continue;
-        }
-        let there = to.join(&name);
-        if entry.file_type().map_err(describe(&path))?.is_dir() {
-            copy(&path, &there, target)?;
-        } else {
-            fs::copy(&path, &there).map_err(describe(&path))?;
-        }
-    }
-    Ok(())
-}
-
-fn read(path: &Path) -> Result<String, String> {
-    fs::read_to_string(path).map_err(describe(path))
-}
-
-fn write(path: &Path, text: &str) -> Result<(), String> {
-    fs::write(path, text).map_err(describe(path))
 }
 
 #[cfg(test)]

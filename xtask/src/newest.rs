@@ -2,10 +2,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
-use crate::files::describe;
+use crate::files::{self, describe};
 use crate::process;
 use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
@@ -32,25 +31,13 @@ fn run(workspace: &Workspace) -> Result<(), String> {
 /// Copies the checkout without what keeps cargo from the newest versions: the lock file, and each
 /// `rust-version`.
 fn copy_unlocked(root: &Path, copy: &Path) -> Result<(), String> {
-    if copy.exists() {
-        fs::remove_dir_all(copy).map_err(describe(copy))?;
-    }
+    files::copy_checkout(root, copy)?;
 
-    let mut git = Command::new("git");
-    git.args(["ls-files", "--cached", "--others", "--exclude-standard"]);
-    let files = process::output(git.current_dir(root), Duration::from_secs(30))?;
-
-    for file in files.lines().filter(|file| *file != "Cargo.lock") {
-        let to = copy.join(file);
-        fs::create_dir_all(to.with_file_name("")).map_err(describe(&to))?;
-        fs::copy(root.join(file), &to).map_err(describe(&to))?;
-
-        if to.ends_with("Cargo.toml") {
-            let manifest = fs::read_to_string(&to)
-                .map_err(describe(&to))?
-                .replace("\nrust-version", "\n# rust-version");
-            fs::write(&to, manifest).map_err(describe(&to))?;
-        }
+    let lock_file = copy.join("Cargo.lock");
+    fs::remove_file(&lock_file).map_err(describe(&lock_file))?;
+    for file in files::find(copy, "toml") {
+        let text = files::read(&file)?;
+        files::write(&file, &text.replace("\nrust-version", "\n# rust-version"))?;
     }
     Ok(())
 }

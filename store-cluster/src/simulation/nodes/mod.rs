@@ -148,7 +148,7 @@ fn a_cluster_survives_every_pair_of_events() {
     }
 
     let count = usize::try_from(sample_size("CLUSTER_PAIRS", PAIRS)).unwrap();
-    let sample = pairs.iter().step_by(pairs.len().div_ceil(count));
+    let sample = pairs.iter().step_by(pairs.len().div_ceil(count.max(1)));
     play_all(sample.map(|pair| Story::on_three(pair)));
 }
 
