@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::{BoxFuture, join_all};
 use session_core::Verdict;
 use session_core::adapter::CookieAction;
+use session_core::store::record::SecretState;
 
 use crate::support::{Jar, World};
 
@@ -122,6 +123,21 @@ async fn edits_renewals_and_sign_outs_are_confirmed_before_the_response() {
     world.read(&mut jar, "cart").await;
     world.pass(30);
     assert_eq!(world.verdict(&old).await, Verdict::Superseded);
+}
+
+#[tokio::test]
+async fn a_later_cookie_is_promoted_before_the_response_even_in_the_first_thirty_seconds() {
+    let (world, frozen) = Frozen::world();
+    let mut jar = world.signed_in("alice").await;
+    let session = world.request(&jar);
+    session.renew().await.unwrap();
+    world.answer(&session, &mut jar).await;
+    frozen.take();
+
+    world.read(&mut jar, "cart").await;
+    assert!(frozen.take().is_empty());
+    let newest = world.record(&jar).await.slots().last().unwrap();
+    assert_eq!(newest.state, SecretState::Current);
 }
 
 #[tokio::test]
