@@ -50,25 +50,25 @@ pub(crate) fn is_broken(line: usize) -> bool {
 /// The mutations of one crate, and the tests that must catch them.
 struct Subject {
     name: &'static str,
-    mutations: &'static [Mutation],
     /// The arguments of `cargo test` that choose the test program.
     program: &'static [&'static str],
-    /// Filters for its tests, the quickest first. A mutant that one catches is spared the others.
-    tests: &'static [&'static str],
+    /// Filters for its tests, each with the mutations that it must catch.
+    tests: &'static [(&'static str, &'static [Mutation])],
 }
 
 const SUBJECTS: [Subject; 2] = [
     Subject {
         name: "session-core",
-        mutations: &session_core::MUTATIONS,
         program: &["-p", "test-histories", "--test", "histories"],
-        tests: &[""],
+        tests: &[("", &session_core::MUTATIONS)],
     },
     Subject {
         name: "store-cluster",
-        mutations: &cluster::MUTATIONS,
         program: &["-p", "store-cluster", "--lib"],
-        tests: &["in_the_known_stories", "loses_an_acknowledged_change"],
+        tests: &[
+            ("loses_an_acknowledged_change", &cluster::OF_REPLICAS),
+            ("in_the_known_stories", &cluster::OF_NODES),
+        ],
     },
 ];
 
@@ -98,12 +98,15 @@ pub(crate) fn run(options: &Options) -> Result<bool, String> {
             continue;
         }
         lab.build(&subject)?;
-        if let Some(how) = lab.violation(&subject, None)? {
-            return Err(format!("the test fails although no line is broken: {how}"));
+        for (test, _) in subject.tests {
+            if let Some(how) = lab.violation(&subject, test, None)? {
+                return Err(format!("the test fails although no line is broken: {how}"));
+            }
         }
-        for (line, mutation) in subject.mutations.iter().enumerate() {
+
+        for (line, (test, mutation)) in subject.mutations().enumerate() {
             let violation = lab
-                .violation(&subject, Some(line))
+                .violation(&subject, test, Some(line))
                 .map_err(|why| format!("{}: {why}", mutation.wrong))?;
             caught += usize::from(violation.is_some());
             count += 1;
@@ -127,6 +130,12 @@ pub(crate) fn step(_: &Context) -> Report {
 }
 
 impl Subject {
+    /// Each mutation, after the filter for its test.
+    fn mutations(&self) -> impl Iterator<Item = (&str, &Mutation)> {
+        let tests = self.tests.iter();
+        tests.flat_map(|(test, mutations)| mutations.iter().map(move |it| (*test, it)))
+    }
+
     fn sources(&self) -> PathBuf {
         Path::new(self.name).join("src")
     }
@@ -166,10 +175,10 @@ impl Lab {
         println!(
             "building {} with {} mutants",
             subject.name,
-            subject.mutations.len()
+            subject.mutations().count()
         );
         let sources = self.root.join(subject.sources());
-        for (number, mutation) in subject.mutations.iter().enumerate() {
+        for (number, (_, mutation)) in subject.mutations().enumerate() {
             let file = sources.join(mutation.file);
             write(&file, &mutation.applied_to(&read(&file)?, number)?)?;
         }
@@ -182,19 +191,23 @@ impl Lab {
         }
     }
 
-    /// Runs the tests with this line broken, or none. Returns the first violation that they find.
-    fn violation(&self, subject: &Subject, line: Option<usize>) -> Result<Option<String>, String> {
-        for filter in subject.tests {
-            let mut test = self.cargo(subject);
-            test.arg(filter)
-                .envs(line.map(|line| (VARIABLE, line.to_string())));
+    /// Runs a test with this line broken, or none. Returns the violation that it found.
+    fn violation(
+        &self,
+        subject: &Subject,
+        test: &str,
+        line: Option<usize>,
+    ) -> Result<Option<String>, String> {
+        let mut cargo = self.cargo(subject);
+        cargo
+            .arg(test)
+            .envs(line.map(|line| (VARIABLE, line.to_string())));
 
-            if let (false, said) = process::capture(&mut test, LIMIT)? {
-                let other = || format!("the test failed for another reason:\n{said}");
-                return violation(&said).map(Some).ok_or_else(other);
-            }
-        }
-        Ok(None)
+        let (false, said) = process::capture(&mut cargo, LIMIT)? else {
+            return Ok(None);
+        };
+        let other = || format!("the test failed for another reason:\n{said}");
+        violation(&said).map(Some).ok_or_else(other)
     }
 
     fn cargo(&self, subject: &Subject) -> Command {
@@ -236,7 +249,7 @@ mod tests {
     fn every_mutation_matches_one_line_and_breaks_it_under_its_condition() {
         let workspace = Workspace::load().expect("cargo metadata");
         for subject in SUBJECTS {
-            for mutation in subject.mutations {
+            for (_, mutation) in subject.mutations() {
                 let sources = workspace.root.join(subject.sources());
                 let sound = read(&sources.join(mutation.file)).expect("a source");
                 let mutant = mutation.applied_to(&sound, 7).expect("one match");

@@ -2,7 +2,8 @@
 
 use super::Mutation;
 
-pub(super) const MUTATIONS: [Mutation; 43] = [
+/// For the simulation of replicas. With one of these, whole nodes may loop until memory runs out.
+pub(super) const OF_REPLICAS: [Mutation; 20] = [
     Mutation {
         wrong: "a tombstone is removed before every node has it",
         file: "replica/gc.rs",
@@ -138,7 +139,10 @@ pub(super) const MUTATIONS: [Mutation; 43] = [
                   if BROKEN && let Some(new) = part.secrets.list.last_mut() \
                   && new.issued > self.secrets.latest() { new.issued = new.issued.max(stamp); }",
     },
-    // The simulation of whole nodes catches the rest.
+];
+
+/// For the simulation of whole nodes.
+pub(super) const OF_NODES: [Mutation; 23] = [
     Mutation {
         wrong: "a restarted node knows nothing of lost nodes",
         file: "member/roster.rs",
