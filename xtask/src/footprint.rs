@@ -1,4 +1,4 @@
-//! What people have to compile: for sessions in their application, and for our tests.
+//! The crates that people have to compile: for sessions in their application, and for our tests.
 
 use std::collections::BTreeSet;
 use std::process::Command;

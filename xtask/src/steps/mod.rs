@@ -1,4 +1,4 @@
-//! What a step of `cargo xtask test` is, gets and reports.
+//! A step of `cargo xtask test`, with its context and its report.
 
 mod table;
 
