@@ -1,0 +1,170 @@
+//! Changing the address of the signed-in user: the old address approves, then the new one confirms.
+
+use std::time::Duration;
+
+use axum::Form;
+use axum::extract::Path;
+use axum::routing::get;
+use maud::{Markup, html};
+use session_tower::{Current, Error, InPerson, LinkPurpose, Problem, require_sign_in};
+
+use super::app::{Routes, Shared};
+use super::attempts::Limit;
+use super::db::User;
+use super::mail::{is_address, normalized};
+use super::pages::{self, Reply, refuse, show, succeed, too_many};
+use super::passwords::{Guess, check_current};
+
+const HOUR: Duration = Duration::from_secs(60 * 60);
+pub const APPROVE_EMAIL: LinkPurpose<User> = LinkPurpose::new("approve-email", HOUR, new_email);
+pub const CHANGE_EMAIL: LinkPurpose<User> = LinkPurpose::new("change-email", HOUR, new_email);
+const MAILS: Limit = Limit::mails("change-email");
+
+/// Both links are bound to the requested address, so neither works for another.
+fn new_email(user: &User) -> &str {
+    user.new_email.as_deref().unwrap_or_default()
+}
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .route("/email", get(request_page).post(request))
+        .route("/email/approve/{token}", get(approve_page).post(approve))
+        .route("/email/{token}", get(finish_page).post(finish))
+        .route_layer(require_sign_in("/sign-in"))
+}
+
+async fn request_page(session: InPerson) -> Reply {
+    show(&session, form("")).await
+}
+
+#[derive(serde::Deserialize)]
+struct Change {
+    #[serde(deserialize_with = "normalized")]
+    email: String,
+    current: String,
+}
+
+async fn request(
+    session: InPerson,
+    Current(mut user): Current<User>,
+    app: Shared,
+    Form(Change { email, current }): Form<Change>,
+) -> Reply {
+    if !is_address(&email) || email == user.email {
+        return refuse(&session, "Enter a new email address.", form(&email)).await;
+    }
+    match check_current(&app.db, &session, &user, current).await? {
+        Guess::Right => session.confirm(&user, "pwd").await?,
+        Guess::Wrong => return refuse(&session, "Wrong password.", form(&email)).await,
+        Guess::TooMany => return too_many(&session, form(&email)).await,
+    }
+    if !MAILS.allows(&app.db, &session, &user.email).await? {
+        return too_many(&session, form(&email)).await;
+    }
+
+    // This request replaces any earlier one.
+    for purpose in [APPROVE_EMAIL, CHANGE_EMAIL] {
+        session.sessions().end_links(purpose, &user).await?;
+    }
+    sqlx::query("UPDATE users SET new_email = ? WHERE id = ? AND stamp = ? AND email = ?")
+        .bind(&email)
+        .bind(user.id)
+        .bind(&user.stamp)
+        .bind(&user.email)
+        .execute(&app.db.0)
+        .await?;
+    user.new_email = Some(email.clone());
+
+    let token = session.sessions().issue_link(APPROVE_EMAIL, &user).await?;
+    let link = app.site.url(&format!("/email/approve/{token}"));
+    let text = format!(
+        "Somebody asked to change your address to {email}.\n\
+         Not you? They know your password, so reset it now.\n\
+         If it was you, approve at {link}"
+    );
+    app.mail(&user.email, "Approve the change of your address", &text);
+
+    let message = "Open the link that we have sent to your current address.";
+    succeed(&session, message, "/").await
+}
+
+async fn approve_page(session: InPerson, token: Path<String>) -> Reply {
+    let user = check_own_link(&session, APPROVE_EMAIL, &token).await?;
+    let email = new_email(&user);
+    let form = html! { form method="post" { button { "Approve the change to " (email) } } };
+    show(&session, form).await
+}
+
+async fn approve(session: InPerson, app: Shared, token: Path<String>) -> Reply {
+    check_own_link(&session, APPROVE_EMAIL, &token).await?;
+    let user = session.spend_link(APPROVE_EMAIL, &token).await?;
+
+    let token = session.sessions().issue_link(CHANGE_EMAIL, &user).await?;
+    let link = app.site.url(&format!("/email/{token}"));
+    app.mail(new_email(&user), "Confirm your new address", &link);
+
+    let message = "Now open the link that we have sent to your new address.";
+    succeed(&session, message, "/").await
+}
+
+async fn finish_page(session: InPerson, token: Path<String>) -> Reply {
+    let user = check_own_link(&session, CHANGE_EMAIL, &token).await?;
+    let email = new_email(&user);
+    let form = html! { form method="post" { button { "Change my address to " (email) } } };
+    show(&session, form).await
+}
+
+async fn finish(session: InPerson, app: Shared, token: Path<String>) -> Reply {
+    check_own_link(&session, CHANGE_EMAIL, &token).await?;
+    let user = session.spend_link(CHANGE_EMAIL, &token).await?;
+    let email = new_email(&user);
+
+    // Anybody can begin a sign-up with this address. That must not keep its owner from using it.
+    sqlx::query("DELETE FROM users WHERE email = ? AND password_hash IS NULL")
+        .bind(email)
+        .execute(&app.db.0)
+        .await?;
+
+    // `OR IGNORE` skips the row if another account has the address.
+    let update = sqlx::query(
+        "UPDATE OR IGNORE users SET email = new_email, new_email = NULL
+         WHERE id = ? AND new_email = ? AND stamp = ?",
+    );
+    let update = update.bind(user.id).bind(email).bind(&user.stamp);
+    if update.execute(&app.db.0).await?.rows_affected() == 0 {
+        let reason = "This address is taken, or your account has changed meanwhile.";
+        return refuse(&session, reason, html! { a href="/email" { "Try again" } }).await;
+    }
+
+    let notice = format!("It is now {email}. Not you? Contact us.");
+    app.mail(&user.email, "Your address was changed", &notice);
+
+    session.sign_out_others().await?;
+    succeed(&session, "Your address is changed.", "/").await
+}
+
+/// Whoever has the link may be an intruder who has been signed out since.
+async fn check_own_link(
+    session: &InPerson,
+    purpose: LinkPurpose<User>,
+    token: &str,
+) -> Result<User, Error> {
+    let user = session.check_link(purpose, token).await?;
+    if session.subject().as_str() != user.id.to_string() {
+        return Err(Problem::FORBIDDEN.into());
+    }
+    Ok(user)
+}
+
+fn form(email: &str) -> Markup {
+    html! {
+        h1 { "Change your address" }
+        p { "We send a link to your current address, and then one to the new address." }
+        p { "If you can no longer read mail at the current one, contact us." }
+        form method="post" {
+            (pages::email_field(email))
+            (pages::current_password_field())
+            button { "Send me a link" }
+        }
+    }
+}

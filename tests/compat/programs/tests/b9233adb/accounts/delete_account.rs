@@ -1,0 +1,78 @@
+//! Deleting the account of the signed-in user.
+
+use axum::Form;
+use axum::response::{IntoResponse, Redirect};
+use axum::routing::get;
+use maud::{Markup, html};
+use session_tower::{Current, InPerson, SessionError, require_sign_in};
+
+use super::app::{Routes, Shared};
+use super::change_email::{APPROVE_EMAIL, CHANGE_EMAIL};
+use super::db::User;
+use super::magic_link::MAGIC;
+use super::pages::{self, Reply, refuse, show, too_many};
+use super::passwords::{Guess, check_current};
+use super::reset::RESET;
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .route("/delete", get(page).post(delete))
+        .route_layer(require_sign_in("/sign-in"))
+        .route("/goodbye", get(goodbye))
+}
+
+async fn page(session: InPerson) -> Reply {
+    show(&session, form()).await
+}
+
+#[derive(serde::Deserialize)]
+struct Proof {
+    current: String,
+}
+
+async fn delete(
+    session: InPerson,
+    Current(user): Current<User>,
+    app: Shared,
+    Form(proof): Form<Proof>,
+) -> Reply {
+    match check_current(&app.db, &session, &user, proof.current).await? {
+        Guess::Right => session.confirm(&user, "pwd").await?,
+        Guess::Wrong => return refuse(&session, "Wrong password.", form()).await,
+        Guess::TooMany => return too_many(&session, form()).await,
+    }
+
+    // The store comes first: if it fails, the user still has an account, and can try again.
+    // List the purposes of the tasks that you have copied, and your own.
+    for purpose in [RESET, MAGIC, APPROVE_EMAIL, CHANGE_EMAIL] {
+        session.sessions().end_links(purpose, &user).await?;
+    }
+    session.sign_out_everywhere().await?;
+
+    // The user's rows in other tables go with this one, by `ON DELETE CASCADE`.
+    let deleted = sqlx::query("DELETE FROM users WHERE id = ? AND stamp = ?")
+        .bind(user.id)
+        .bind(&user.stamp)
+        .execute(&app.db.0)
+        .await?;
+    if deleted.rows_affected() == 0 {
+        return Err(SessionError::NotSignedIn.into());
+    }
+
+    let advice = "Not you? Contact us.";
+    app.mail(&user.email, "Your account was deleted", advice);
+    Ok(Redirect::to("/goodbye").into_response())
+}
+
+/// A page of its own, because a flash message would begin a new session, with a new cookie.
+async fn goodbye() -> Markup {
+    pages::layout(&html! { h1 { "Your account is deleted" } })
+}
+
+fn form() -> Markup {
+    html! {
+        h1 { "Delete your account" }
+        p { "This cannot be undone." }
+        form method="post" { (pages::current_password_field()) button { "Delete my account" } }
+    }
+}

@@ -1,0 +1,34 @@
+//! What every form needs against dropped connections, double clicks and leaked links.
+
+use axum::extract::Request;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use session_tower::Error;
+
+/// axum drops a handler when its client disconnects, perhaps between spending a link and saving
+/// the password. On a task of its own, the handler runs to its end.
+pub async fn run_to_completion(request: Request, next: Next) -> Result<Response, Error> {
+    if request.method().is_safe() {
+        return Ok(next.run(request).await);
+    }
+    Ok(tokio::spawn(next.run(request)).await?)
+}
+
+/// Keeps the token in a page's address from other sites, and the page out of their frames.
+pub async fn security_headers(response: Response) -> impl IntoResponse {
+    let headers = [
+        ("referrer-policy", "same-origin"),
+        ("x-frame-options", "DENY"),
+    ];
+    (headers, response)
+}
+
+/// A script for every page. It ignores a second submit, for which the browser would discard the
+/// first response and its cookie. After 20 seconds, or the back button, the form works again.
+pub const SUBMIT_ONCE: &str = "
+    let submittedAt = 0;
+    addEventListener('pagehide', () => submittedAt = 0);
+    addEventListener('submit', event => {
+        if (Date.now() - submittedAt < 20000) event.preventDefault();
+        else submittedAt = Date.now();
+    });";

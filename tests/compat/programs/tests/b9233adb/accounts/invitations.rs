@@ -1,0 +1,180 @@
+//! Inviting somebody to a team, whether or not they have an account. Each user hosts one team.
+
+use axum::Form;
+use axum::extract::Path;
+use axum::routing::{get, post};
+use maud::{Markup, html};
+use session_tower::{Current, Session, require_sign_in};
+
+use super::app::{Routes, Shared, in_background};
+use super::attempts::Limit;
+use super::db::{Db, User};
+use super::mail::{Address, is_address};
+use super::pages::{self, Reply, post_button, refuse, show, succeed, too_many};
+use super::sign_up::welcome_link;
+
+/// An invitation names an address. A membership names a user, whose address can change.
+pub const TABLES: &str = "
+    CREATE TABLE IF NOT EXISTS invitations (
+        id INTEGER PRIMARY KEY AUTOINCREMENT,
+        host INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
+        email TEXT NOT NULL,
+        expires_at INTEGER NOT NULL DEFAULT (unixepoch('now', '+7 days')),
+        UNIQUE (email, host));
+    CREATE TABLE IF NOT EXISTS members (
+        host INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
+        member INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
+        UNIQUE (host, member))";
+
+const MAILS: Limit = Limit::mails("invitation");
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .route("/team", get(page).post(invite))
+        .route("/team/{id}/accept", post(accept))
+        .route("/team/{id}/withdraw", post(withdraw))
+        .route("/team/members/{id}/remove", post(remove))
+        .route_layer(require_sign_in("/sign-in"))
+}
+
+async fn invite(
+    session: Session,
+    Current(host): Current<User>,
+    app: Shared,
+    Form(Address { email }): Form<Address>,
+) -> Reply {
+    if !is_address(&email) {
+        return refuse(&session, "Enter an email address.", form(&email)).await;
+    }
+    if !MAILS.allows(&app.db, &session, &email).await? {
+        return too_many(&session, form(&email)).await;
+    }
+
+    let upsert = sqlx::query(
+        "INSERT INTO invitations (host, email) VALUES (?, ?)
+         ON CONFLICT (email, host) DO UPDATE SET expires_at = excluded.expires_at",
+    );
+    upsert.bind(host.id).bind(&email).execute(&app.db.0).await?;
+
+    // Somebody who has an account gets no token: they sign in as usual.
+    let sessions = session.sessions().clone();
+    in_background(async move {
+        let team = app.site.url("/team");
+        let steps = match welcome_link(&app, &sessions, &email).await? {
+            Some(link) => format!(
+                "Create your account within a day at {link}?return_to=/team\n\
+                 If you have one by now, accept at {team}"
+            ),
+            None => format!("Accept at {team}"),
+        };
+
+        let text = format!("{} invites you. {steps}", host.email);
+        app.mail(&email, "You are invited", &text);
+        Ok(())
+    });
+    succeed(&session, "The invitation is on its way.", "/team").await
+}
+
+/// Comparing addresses is safe only because every user has confirmed theirs.
+async fn accept(
+    session: Session,
+    Current(user): Current<User>,
+    app: Shared,
+    Path(id): Path<i64>,
+) -> Reply {
+    let mut transaction = app.db.0.begin().await?;
+    let host: Option<i64> = sqlx::query_scalar(
+        "DELETE FROM invitations WHERE id = ? AND email = ? AND expires_at > unixepoch()
+         AND host IN (SELECT id FROM users WHERE NOT banned) RETURNING host",
+    )
+    .bind(id)
+    .bind(&user.email)
+    .fetch_optional(&mut *transaction)
+    .await?;
+    let Some(host) = host else {
+        transaction.rollback().await?;
+        let reason = "This invitation is already accepted, has expired, or was withdrawn.";
+        return refuse(&session, reason, html! { a href="/team" { "Your teams" } }).await;
+    };
+
+    sqlx::query("INSERT OR IGNORE INTO members (host, member) VALUES (?, ?)")
+        .bind(host)
+        .bind(user.id)
+        .execute(&mut *transaction)
+        .await?;
+    transaction.commit().await?;
+    succeed(&session, "You have joined the team.", "/team").await
+}
+
+async fn withdraw(
+    session: Session,
+    Current(host): Current<User>,
+    app: Shared,
+    Path(id): Path<i64>,
+) -> Reply {
+    let delete = sqlx::query("DELETE FROM invitations WHERE id = ? AND host = ?");
+    delete.bind(id).bind(host.id).execute(&app.db.0).await?;
+    succeed(&session, "Withdrawn.", "/team").await
+}
+
+async fn remove(
+    session: Session,
+    Current(host): Current<User>,
+    app: Shared,
+    Path(member): Path<i64>,
+) -> Reply {
+    // An open invitation would let the member back in.
+    for sql in [
+        "DELETE FROM invitations WHERE host = $1 AND email IN (
+             SELECT email FROM members JOIN users ON id = member WHERE host = $1 AND member = $2)",
+        "DELETE FROM members WHERE host = $1 AND member = $2",
+    ] {
+        let delete = sqlx::query(sql).bind(host.id).bind(member);
+        delete.execute(&app.db.0).await?;
+    }
+    succeed(&session, "Removed.", "/team").await
+}
+
+async fn page(session: Session, Current(user): Current<User>, app: Shared) -> Reply {
+    sqlx::query("DELETE FROM invitations WHERE expires_at <= unixepoch()")
+        .execute(&app.db.0)
+        .await?;
+
+    let body = html! {
+        h1 { "Teams" }
+        @for (_, host) in list(&app.db, HOSTS, &user).await? {
+            p { "You are in the team of " (host) "." }
+        }
+        @for (id, host) in list(&app.db, RECEIVED, &user).await? {
+            (post_button(&format!("/team/{id}/accept"), &format!("Join {host}")))
+        }
+
+        h2 { "Your team" }
+        @for (id, member) in list(&app.db, MEMBERS, &user).await? {
+            p { (member) }
+            (post_button(&format!("/team/members/{id}/remove"), "Remove"))
+        }
+        @for (id, guest) in list(&app.db, SENT, &user).await? {
+            p { (guest) " (invited)" }
+            (post_button(&format!("/team/{id}/withdraw"), "Withdraw"))
+        }
+        (form(""))
+    };
+    show(&session, body).await
+}
+
+const HOSTS: &str = "SELECT id, email FROM members JOIN users ON id = host WHERE member = ?";
+const MEMBERS: &str = "SELECT id, email FROM members JOIN users ON id = member WHERE host = ?";
+const SENT: &str = "SELECT id, email FROM invitations WHERE host = ?";
+const RECEIVED: &str = "
+    SELECT invitations.id, users.email FROM invitations JOIN users ON users.id = host
+    WHERE invitations.email = (SELECT email FROM users WHERE id = ?) AND NOT banned";
+
+/// Each row has an id, and the other person's address.
+async fn list(db: &Db, sql: &'static str, user: &User) -> sqlx::Result<Vec<(i64, String)>> {
+    sqlx::query_as(sql).bind(user.id).fetch_all(&db.0).await
+}
+
+fn form(email: &str) -> Markup {
+    html! { form #invite method="post" { (pages::email_field(email)) button { "Invite" } } }
+}

@@ -1,0 +1,101 @@
+//! The accounts of an ordinary application, with one file for each task. `docs/accounts.md`
+//! explains it, and lists its settings.
+//!
+//! `cargo run --bin accounts`. It prints its mail, and keeps its data in two SQLite files.
+
+// What the tasks share.
+pub mod app;
+pub mod attempts;
+pub mod db;
+pub mod guards;
+pub mod mail;
+pub mod pages;
+pub mod passwords;
+
+// The tasks.
+pub mod change_email;
+pub mod change_password;
+pub mod delete_account;
+pub mod devices;
+pub mod invitations;
+pub mod magic_link;
+pub mod reset;
+pub mod sign_in;
+pub mod sign_up;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, fs};
+
+use axum::Router;
+use axum::middleware::{from_fn, map_response};
+use axum::routing::get;
+use session_tower::{BoxError, SessionLayer, Sessions, Site, Timeouts, TokenFormat, healthz};
+
+use self::app::App;
+
+#[tokio::main]
+async fn main() -> Result<(), BoxError> {
+    tracing_subscriber::fmt::init();
+
+    let common_passwords = setting("COMMON_PASSWORDS")?.map(fs::read_to_string);
+    let app = App {
+        site: Site::from_env()?,
+        proxies: setting("PROXIES")?.map_or(Ok(0), |number| number.parse())?,
+        mailer: setting("SENDMAIL")?.map_or_else(mail::to_console, mail::by_sendmail),
+        policy: passwords::Policy::new(&common_passwords.transpose()?.unwrap_or_default()),
+        db: db::Db::open("accounts.db").await?,
+    };
+
+    let cookie_key = match setting("COOKIE_KEY")? {
+        Some(_) => TokenFormat::from_env("COOKIE_KEY")?,
+        None => TokenFormat::default(),
+    };
+    let store = store_sqlite::SqliteStore::open("accounts-sessions.db").await?;
+    let sessions = Sessions::builder(store)
+        .users(app.db.clone())
+        .token_format(cookie_key)
+        // A visitor's session holds only flash messages, so its cookie need not last.
+        .visitor_timeouts(Timeouts::new(Duration::from_secs(60 * 60)))
+        .build();
+
+    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let listener = tokio::net::TcpListener::bind(address).await?;
+    println!("{}", app.site.url("/"));
+
+    // The rate limits need the client's address.
+    let service = router(sessions, app).into_make_service_with_connect_info::<SocketAddr>();
+    Ok(axum::serve(listener, service).await?)
+}
+
+/// Reads a variable that only a debug build can do without.
+fn setting(name: &str) -> Result<Option<String>, String> {
+    match env::var(name) {
+        Ok(value) => Ok(Some(value)),
+        Err(_) if cfg!(debug_assertions) => Ok(None),
+        Err(_) => Err(format!("set {name}: see docs/accounts.md")),
+    }
+}
+
+pub fn router(sessions: Sessions, app: App) -> Router {
+    let session_layer = SessionLayer::for_site(sessions.clone(), &app.site)
+        .with_proxies(app.proxies)
+        .with_error_page(pages::error);
+
+    Router::new()
+        .merge(sign_up::routes())
+        .merge(sign_in::routes())
+        .merge(magic_link::routes())
+        .merge(reset::routes())
+        .merge(devices::routes())
+        .merge(change_password::routes())
+        .merge(change_email::routes())
+        .merge(invitations::routes())
+        .merge(delete_account::routes())
+        .layer(session_layer)
+        .layer(from_fn(guards::run_to_completion))
+        .layer(map_response(guards::security_headers))
+        .route("/healthz", get(healthz(sessions)))
+        .with_state(Arc::new(app))
+}

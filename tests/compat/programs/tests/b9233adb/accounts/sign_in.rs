@@ -1,0 +1,104 @@
+//! Signing in with a password, and signing out.
+
+use axum::Form;
+use axum::response::{IntoResponse, Redirect};
+use axum::routing::{get, post};
+use maud::{Markup, html};
+use session_tower::{BoxError, Session, SignInQuery};
+
+use super::app::{Routes, Shared};
+use super::attempts::{Limit, log_wrong_password};
+use super::db::{Db, User};
+use super::mail::{is_address, normalized};
+use super::pages::{self, Reply, refuse, show, succeed, too_many};
+use super::passwords;
+
+pub fn routes() -> Routes {
+    Routes::new()
+        .route("/sign-in", get(page).post(sign_in))
+        .route("/sign-out", post(sign_out))
+}
+
+async fn page(session: Session, query: SignInQuery) -> Reply {
+    // Without scripts, a double click on that form changes the password and loses the new cookie.
+    if query.return_to == "/password" {
+        let hint = "If you have just changed your password, sign in with the new one.";
+        session.flash(hint).await?;
+    }
+    show(&session, form("")).await
+}
+
+#[derive(serde::Deserialize)]
+struct Login {
+    #[serde(deserialize_with = "normalized")]
+    email: String,
+    password: String,
+    remember: Option<String>,
+}
+
+async fn sign_in(
+    session: Session,
+    app: Shared,
+    query: SignInQuery,
+    Form(login): Form<Login>,
+) -> Reply {
+    let email = &login.email;
+    let limit = Limit::WRONG_PASSWORDS;
+    if !is_address(email) {
+        return refuse(&session, "Enter an email address.", form(email)).await;
+    }
+    if !limit.allows(&app.db, &session, email).await? {
+        return too_many(&session, form(email)).await;
+    }
+
+    let user = app.db.by_email(email).await?;
+    let hash = user.as_ref().and_then(|user| user.password_hash.clone());
+    let is_right = passwords::verify(login.password.clone(), hash).await?;
+    let Some(user) = user.filter(|_| is_right) else {
+        log_wrong_password(&session, email);
+        return refuse(&session, "Wrong email or password.", form(email)).await;
+    };
+
+    limit.clear(&app.db, &session, email).await?;
+    upgrade_hash(&app.db, &user, login.password).await?;
+
+    let sign_in = session.sign_in_as(&user).factor("pwd");
+    sign_in.remember_if(login.remember.is_some()).await?;
+    Ok(Redirect::to(&query.return_to).into_response())
+}
+
+/// Replaces a hash that has outdated parameters.
+async fn upgrade_hash(db: &Db, user: &User, password: String) -> Result<(), BoxError> {
+    if let Some(hash) = &user.password_hash
+        && password_auth::is_hash_obsolete(hash)?
+    {
+        // The condition keeps it from undoing a reset.
+        sqlx::query("UPDATE users SET password_hash = ? WHERE id = ? AND stamp = ?")
+            .bind(passwords::hash(password).await?)
+            .bind(user.id)
+            .bind(&user.stamp)
+            .execute(&db.0)
+            .await?;
+    }
+    Ok(())
+}
+
+async fn sign_out(session: Session) -> Reply {
+    session.sign_out().await?;
+    succeed(&session, "You are signed out.", "/sign-in").await
+}
+
+fn form(email: &str) -> Markup {
+    html! {
+        h1 { "Sign in" }
+        form method="post" {
+            (pages::email_field(email))
+            (pages::password_field("Password", "password", "current-password"))
+            label { input name="remember" type="checkbox"; " Remember me" }
+            button { "Sign in" }
+        }
+        a href="/sign-up" { "Sign up" } " · "
+        a href="/forgot" { "Forgot your password?" } " · "
+        a href="/magic" { "Sign in by mail" }
+    }
+}

@@ -1,0 +1,131 @@
+//! Only its owner can confirm an address, or finish a change to another.
+
+use super::fixture::*;
+
+#[tokio::test]
+async fn a_sign_up_neither_reveals_an_account_nor_opens_one() {
+    let (mut site, _) = Accounts::start().await;
+    let browser = site.app.client();
+
+    for (email, has_token) in [(ALICE, false), (BOB, true)] {
+        browser.post("/sign-up", &[("email", email)]).await;
+        assert_says(browser.visit("/sign-in").await, "Open the link");
+        assert_eq!(site.link(email).await != "/", has_token);
+        assert!(!site.accepts(email, "").await);
+    }
+    assert_eq!(browser.get("/").await.status(), 401);
+}
+
+#[tokio::test]
+async fn an_address_that_nobody_confirms_is_forgotten() {
+    let (mut site, _) = Accounts::start().await;
+    site.ask_for_link("/sign-up", BOB).await;
+    site.execute("UPDATE users SET welcomed_at = unixepoch() - 86401")
+        .await;
+    site.ask_for_link("/sign-up", CAROL).await;
+
+    let query = sqlx::query_scalar("SELECT email FROM users ORDER BY id");
+    let emails: Vec<String> = query.fetch_all(&site.db.0).await.unwrap();
+    assert_eq!(emails, [ALICE, CAROL]);
+}
+
+#[tokio::test]
+async fn no_form_takes_more_than_one_address() {
+    let (_site, alice) = Accounts::start().await;
+    for path in ["/sign-up", "/forgot", "/magic", "/email", "/team"] {
+        for email in ["", "a@", "a@example.com,b", "a@example.com\nBcc: b"] {
+            let form = [("email", email), ("current", PASSWORD)];
+            assert_says(alice.post(path, &form).await, "email address.");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_owner_confirms_on_any_device_and_the_others_are_signed_out() {
+    let (mut site, alice) = Accounts::start().await;
+    let reset = site.ask_for_link("/forgot", ALICE).await;
+    let unfinished_sign_up = site.ask_for_link("/sign-up", CAROL).await;
+    let link = site.approve_change(&alice, CAROL).await;
+
+    let phone = site.app.signed_in(1).await;
+    assert_says(phone.visit(&link).await, CAROL);
+    assert_says(alice.get("/").await, ALICE);
+
+    phone.post(&link, &()).await;
+    assert_says(phone.get("/").await, CAROL);
+    assert_eq!(alice.get("/").await.status(), 401);
+    assert_eq!(site.mail(ALICE).await.subject, "Your address was changed");
+
+    for link in [reset, unfinished_sign_up, link] {
+        assert_eq!(phone.visit(&link).await.status(), 403);
+    }
+}
+
+#[tokio::test]
+async fn an_intruder_who_was_signed_out_cannot_finish_the_change() {
+    let (mut site, intruder) = Accounts::start().await;
+    let link = site.approve_change(&intruder, CAROL).await;
+    site.app.sessions().sign_out(1).await.unwrap();
+
+    for browser in [intruder, site.app.client(), site.sign_up(BOB).await] {
+        browser.post(&link, &()).await;
+    }
+    assert!(site.accepts(ALICE, PASSWORD).await);
+}
+
+#[tokio::test]
+async fn a_change_needs_the_password() {
+    let (site, alice) = Accounts::start().await;
+    let form = [("email", CAROL), ("current", "x")];
+
+    assert_says(alice.post("/email", &form).await, "Wrong password.");
+    assert!(site.inbox.is_empty());
+}
+
+#[tokio::test]
+async fn only_the_latest_link_works_and_not_for_an_address_that_is_taken() {
+    let (mut site, alice) = Accounts::start().await;
+    site.sign_up(BOB).await;
+    let other = site.approve_change(&alice, CAROL).await;
+    let earlier = site.approve_change(&alice, BOB).await;
+    let unapproved = site.ask_for_change(&alice, BOB).await;
+    assert_eq!(alice.visit(&earlier).await.status(), 403);
+
+    // A fourth request has to wait for the rate limit.
+    site.execute("UPDATE attempts SET at = at - 601").await;
+    let latest = site.approve_change(&alice, BOB).await;
+
+    for link in [other, earlier, unapproved] {
+        assert_eq!(alice.post(&link, &()).await.status(), 403);
+    }
+    assert_says(alice.post(&latest, &()).await, "is taken");
+    assert_says(alice.get("/").await, ALICE);
+}
+
+#[tokio::test]
+async fn the_new_address_gets_no_link_until_the_owner_approves_at_the_old_one() {
+    let (mut site, alice) = Accounts::start().await;
+    let bob = site.sign_up(BOB).await;
+    let earlier = site.ask_for_change(&alice, CAROL).await;
+    let approval = site.ask_for_change(&alice, CAROL).await;
+
+    assert_says(alice.visit(&approval).await, CAROL);
+    assert_eq!(alice.post(&earlier, &()).await.status(), 403);
+    assert_eq!(bob.post(&approval, &()).await.status(), 403);
+    assert!(site.inbox.is_empty());
+
+    let shortcut = approval.replace("/approve/", "/");
+    assert_eq!(alice.post(&shortcut, &()).await.status(), 403);
+    assert!(site.accepts(ALICE, PASSWORD).await);
+}
+
+#[tokio::test]
+async fn a_reset_cancels_a_change() {
+    let (mut site, intruder) = Accounts::start().await;
+    let approval = site.ask_for_change(&intruder, CAROL).await;
+    let reset = site.ask_for_link("/forgot", ALICE).await;
+    choose(&site.app.client(), &reset, NEW_PASSWORD).await;
+
+    let alice = site.app.signed_in(1).await;
+    assert_eq!(alice.post(&approval, &()).await.status(), 403);
+}

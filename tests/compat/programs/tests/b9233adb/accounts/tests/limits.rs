@@ -1,0 +1,191 @@
+//! Rate limits stop guessing, and nobody else.
+
+use axum::body::Body;
+use futures_util::future::join_all;
+use http::{Request, StatusCode};
+
+use super::fixture::*;
+
+/// Tries a password through the proxy.
+async fn attempt(site: &Accounts, client: &str, email: &str, password: &str) -> StatusCode {
+    let request = Request::post("/sign-in")
+        .header("sec-fetch-site", "same-origin")
+        .header("content-type", "application/x-www-form-urlencoded")
+        .header("x-forwarded-for", client)
+        .body(Body::from(format!("email={email}&password={password}")));
+    site.app.client().request(request.unwrap()).await.status()
+}
+
+#[tokio::test]
+async fn attempts_are_refused_and_limited_alike_whether_or_not_the_account_exists() {
+    let (site, _) = Accounts::start().await;
+    let attempt = async |email| {
+        let reply = site.sign_in(email, "x").await;
+        assert!(!reply.headers().contains_key("set-cookie"));
+        (reply.status(), reply.text().replace(email, ""))
+    };
+
+    for number in 1..=11 {
+        let known = attempt(ALICE).await;
+        assert_eq!(known.0, if number <= 10 { 200 } else { 429 });
+        assert_eq!(attempt(BOB).await, known);
+    }
+
+    site.execute("UPDATE attempts SET at = at - 601").await;
+    assert!(site.accepts(ALICE, PASSWORD).await);
+}
+
+#[tokio::test]
+async fn correct_passwords_are_not_counted() {
+    let (site, _) = Accounts::start().await;
+    for _ in 0..11 {
+        assert_eq!(site.sign_in(ALICE, PASSWORD).await.status(), 303);
+    }
+}
+
+#[tokio::test]
+async fn a_reset_lifts_the_limit() {
+    let (mut site, alice) = Accounts::start().await;
+    for _ in 0..10 {
+        site.sign_in(ALICE, "x").await;
+    }
+
+    let link = site.ask_for_link("/forgot", ALICE).await;
+    choose(&alice, &link, NEW_PASSWORD).await;
+    assert_eq!(site.sign_in(ALICE, NEW_PASSWORD).await.status(), 303);
+}
+
+#[tokio::test]
+async fn one_client_behind_the_proxy_locks_out_neither_the_site_nor_an_account() {
+    let (mut site, _) = Accounts::start().await;
+    site.sign_up(BOB).await;
+
+    for number in 0..100 {
+        let status = attempt(&site, &format!("2001:db8::{number}"), ALICE, "x").await;
+        assert_eq!(status, if number < 10 { 200 } else { 429 });
+    }
+
+    assert_eq!(attempt(&site, "192.0.2.1", BOB, PASSWORD).await, 303);
+    assert_eq!(attempt(&site, "192.0.2.1", ALICE, PASSWORD).await, 303);
+}
+
+#[tokio::test]
+async fn simultaneous_guesses_of_many_clients_are_limited_and_mail_still_signs_in() {
+    let (mut site, _) = Accounts::start().await;
+    let clients = Vec::from_iter((0..35).map(|number| format!("192.0.2.{number}")));
+
+    let guesses = clients
+        .iter()
+        .map(|client| attempt(&site, client, ALICE, "x"));
+    let statuses = join_all(guesses).await;
+    assert!(statuses.iter().filter(|status| **status == 200).count() <= 30);
+
+    let link = site.ask_for_link("/magic", ALICE).await;
+    let browser = site.app.client();
+    browser.post(&link, &()).await;
+    assert_says(browser.get("/").await, ALICE);
+}
+
+#[tokio::test]
+async fn a_session_gives_no_more_guesses() {
+    let (site, alice) = Accounts::start().await;
+    for _ in 0..10 {
+        alice.post("/delete", &[("current", "x")]).await;
+    }
+
+    assert_eq!(
+        choose(&alice, "/password", NEW_PASSWORD).await.status(),
+        429
+    );
+    assert_eq!(site.sign_in(ALICE, PASSWORD).await.status(), 429);
+}
+
+#[tokio::test]
+async fn every_form_that_sends_mail_is_limited() {
+    let (_site, alice) = Accounts::start().await;
+    let form = [("email", BOB), ("current", PASSWORD)];
+    for path in ["/sign-up", "/forgot", "/magic", "/email", "/team"] {
+        for expected in [303, 303, 303, 429] {
+            assert_eq!(alice.post(path, &form).await.status(), expected, "{path}");
+        }
+    }
+
+    // The client has used 3 of its 30 mails.
+    for number in 4..=31 {
+        let form = [("email", format!("{number}@example.com"))];
+        let status = alice.post("/forgot", &form).await.status();
+        assert_eq!(status, if number <= 30 { 303 } else { 429 });
+    }
+}
+
+#[tokio::test]
+async fn wrong_passwords_and_refusals_are_logged() {
+    // Other tests write to this log too, but not with this address.
+    const DAVE: &str = "dave@example.com";
+    let file = tempfile::NamedTempFile::new().unwrap();
+    tracing_subscriber::fmt()
+        .with_max_level(tracing::Level::WARN)
+        .with_writer(file.reopen().unwrap())
+        .init();
+
+    let (mut site, _) = Accounts::start().await;
+    let dave = site.sign_up(DAVE).await;
+    dave.post("/delete", &[("current", "my-guess")]).await;
+    for _ in 0..11 {
+        attempt(&site, "192.0.2.7", DAVE, "my-guess").await;
+    }
+
+    let log = std::fs::read_to_string(file.path()).unwrap();
+    let count = |text: &str| {
+        let lines = log.lines().filter(|line| line.contains(DAVE));
+        lines.filter(|line| line.contains(text)).count()
+    };
+    assert_eq!(count("wrong password"), 11);
+    assert_eq!(count("too many attempts"), 1);
+    assert_eq!(count("192.0.2.7"), 11);
+    assert!(!log.contains("my-guess"));
+}
+
+#[tokio::test]
+async fn a_thief_of_the_password_cannot_keep_the_owner_from_a_reset() {
+    let (mut site, thief) = Accounts::start().await;
+    for _ in 0..3 {
+        site.ask_for_link("/forgot", ALICE).await;
+    }
+    for _ in 0..2 {
+        choose(&thief, "/password", PASSWORD).await;
+        site.mail(ALICE).await;
+    }
+
+    let owner = site.app.client();
+    let asked = owner.post("/forgot", &[("email", ALICE)]).await;
+    assert_eq!(asked.status(), 303);
+    let link = site.link(ALICE).await;
+
+    assert_eq!(choose(&thief, "/password", PASSWORD).await.status(), 429);
+    choose(&owner, &link, NEW_PASSWORD).await;
+    assert!(site.accepts(ALICE, NEW_PASSWORD).await);
+}
+
+#[tokio::test]
+async fn the_owners_sign_in_lifts_no_other_clients_limit() {
+    let (site, _) = Accounts::start().await;
+    for _ in 0..10 {
+        attempt(&site, "192.0.2.1", ALICE, "x").await;
+    }
+
+    assert_eq!(attempt(&site, "192.0.2.2", ALICE, PASSWORD).await, 303);
+    assert_eq!(attempt(&site, "192.0.2.1", ALICE, "x").await, 429);
+}
+
+#[tokio::test]
+async fn asking_for_an_address_keeps_nobody_else_from_it() {
+    let (mut site, alice) = Accounts::start().await;
+    let bob = site.sign_up(BOB).await;
+    let form = [("email", CAROL), ("current", PASSWORD)];
+    for _ in 0..3 {
+        bob.post("/email", &form).await;
+    }
+
+    assert_eq!(alice.post("/email", &form).await.status(), 303);
+}

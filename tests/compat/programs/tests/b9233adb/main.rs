@@ -1,0 +1,451 @@
+// The examples that b9233adb showed. If one fails, programs of users fail, too: do not edit it.
+#![allow(warnings, clippy::all)]
+
+//! Each example does what it says.
+
+#![allow(dead_code, reason = "each example has a `main` of its own")]
+
+#[path = "accounts/main.rs"]
+mod accounts;
+#[path = "accounts/tests/mod.rs"]
+mod accounts_tests;
+#[path = "api.rs"]
+mod api;
+#[path = "b2b/main.rs"]
+mod b2b;
+#[path = "b2b/tests.rs"]
+mod b2b_tests;
+#[path = "bff.rs"]
+mod bff;
+#[path = "counter.rs"]
+mod counter;
+#[path = "encrypted.rs"]
+mod encrypted;
+#[path = "moving_in.rs"]
+mod moving_in;
+#[path = "oauth.rs"]
+mod oauth;
+#[path = "ported/oauth2.rs"]
+mod ported_oauth2;
+#[path = "ported/sqlite.rs"]
+mod ported_sqlite;
+#[path = "ported/tests.rs"]
+mod ported_tests;
+#[path = "provider_logout.rs"]
+mod provider_logout;
+#[path = "readme.rs"]
+mod readme;
+#[path = "stream.rs"]
+mod stream;
+#[path = "support.rs"]
+mod support;
+#[path = "testing.rs"]
+mod testing;
+#[path = "tutorial/tests.rs"]
+mod tutorial;
+#[path = "web_view.rs"]
+mod web_view;
+
+use std::future::ready;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use futures_util::future::join_all;
+use http::{HeaderMap, Request, StatusCode};
+use serde_json::json;
+use session_core::store::{Clock as _, SessionStore};
+use session_tower::testing::{TestApp, TestClient};
+use session_tower::tokens::{IdentityProvider, Secret};
+use session_tower::{ManualClock, SessionLayer, Sessions, Site, Users};
+use store_layers::EncryptionKey;
+use store_memory::MemoryStore;
+use store_sqlite::SqliteStore;
+
+const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+
+fn site() -> Site {
+    Site::new("https://app.test").unwrap()
+}
+
+fn with_users(
+    store: impl SessionStore,
+    users: impl Users,
+    app: impl FnOnce(Sessions) -> Router,
+) -> TestApp {
+    TestApp::with_sessions(Sessions::builder(store).users(users).build(), app)
+}
+
+/// A database in a file of its own, with the store for the sessions.
+async fn database() -> (tempfile::TempDir, String, SqliteStore) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("app.db").display().to_string();
+    let store = SqliteStore::open(&file).await.unwrap();
+    (folder, file, store)
+}
+
+/// Serves a stand-in for another site on loopback, and returns its address.
+async fn serve(stand_in: Router) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(axum::serve(listener, stand_in).into_future());
+    address
+}
+
+#[tokio::test]
+async fn counter_counts_the_visits_of_each_browser() {
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        counter::app(sessions, &site())
+    });
+    let one = app.client();
+    let other = app.client();
+    assert_eq!(one.get("/").await.text(), "This is visit 1.");
+    assert_eq!(one.get("/").await.text(), "This is visit 2.");
+    assert_eq!(other.get("/").await.text(), "This is visit 1.");
+}
+
+/// `form` names the user with the id 1, but not as the table of users spells the name.
+async fn signing_out_the_id_ends_the_session(app: TestApp, path: &str, form: &[(&str, &str)]) {
+    app.client().post(path, &form).await;
+    assert_eq!(app.sessions().sign_out(1).await.unwrap(), 1);
+}
+
+/// An unknown name gets the same response as a wrong password for `name`, and the same next page.
+async fn refuses_alike(app: TestApp, path: &str, field: &str, name: &str) {
+    let attempt = async |name| {
+        let browser = app.client();
+        let refused = browser
+            .post(path, &[(field, name), ("password", "x")])
+            .await;
+        let has_cookie = refused.headers().contains_key("set-cookie");
+        let status = refused.status();
+        let location = refused.location().to_owned();
+        let page = browser.get(path).await.text().to_owned();
+        (
+            status,
+            location,
+            has_cookie,
+            refused.text().to_owned(),
+            page,
+        )
+    };
+    let wrong_password = attempt(name).await;
+    for unknown in ["nobody", "", "session:1"] {
+        assert_eq!(attempt(unknown).await, wrong_password, "{unknown:?}");
+    }
+}
+
+fn readme_app(sessions: Sessions) -> Router {
+    readme::pages().layer(SessionLayer::for_site(sessions, &site()))
+}
+
+fn readme() -> TestApp {
+    with_users(MemoryStore::new(), readme::Db, readme_app)
+}
+
+#[tokio::test]
+async fn readme_signs_in_the_id_however_the_name_is_typed() {
+    let form = [("user", "Alice"), ("password", "wonderland")];
+    signing_out_the_id_ends_the_session(readme(), "/sign-in", &form).await;
+}
+
+#[tokio::test]
+async fn readme_does_not_tell_which_names_exist() {
+    refuses_alike(readme(), "/sign-in", "user", "alice").await;
+}
+
+#[tokio::test]
+async fn api_signs_in_the_id_however_the_name_is_typed_and_does_not_tell_which_names_exist() {
+    let app = with_users(MemoryStore::new(), api::Db, |sessions| {
+        api::app(sessions, &site()).unwrap()
+    });
+    let attempt = async |user: &str, password: &str| {
+        let credentials = json!({"user": user, "password": password});
+        let request = Request::post("/sign-in")
+            .header("origin", "https://app.example.com")
+            .header("content-type", "application/json");
+        let request = request.body(Body::from(credentials.to_string())).unwrap();
+        let reply = app.client().request(request).await;
+        (reply.status(), reply.text().to_owned())
+    };
+    attempt("Alice", "wonderland").await;
+    assert_eq!(app.sessions().sign_out(1).await.unwrap(), 1);
+    let wrong_password = attempt("alice", "x").await;
+    assert_eq!(wrong_password.0, 401);
+    assert_eq!(attempt("nobody", "x").await, wrong_password);
+}
+
+#[tokio::test]
+async fn support_signs_in_the_id_however_the_name_is_typed() {
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        support::app(sessions, &site())
+    });
+    let form = [("user", "Alice")];
+    signing_out_the_id_ends_the_session(app, "/sign-in", &form).await;
+}
+
+#[tokio::test]
+async fn web_view_signs_in_the_id_however_the_name_is_typed() {
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        web_view::app(sessions, &site(), Secret::parse(KEY).unwrap()).unwrap()
+    });
+    let form = [("user", "Alice")];
+    signing_out_the_id_ends_the_session(app, "/sign-in", &form).await;
+}
+
+#[tokio::test]
+async fn api_serves_the_page_of_the_other_host_and_no_third_site() {
+    let app = with_users(MemoryStore::new(), api::Db, |sessions| {
+        api::app(sessions, &site()).unwrap()
+    });
+    let browser = app.client();
+    let sign_in = |origin: &str| {
+        let request = Request::post("/sign-in")
+            .header("origin", origin)
+            .header("sec-fetch-site", "same-site")
+            .header("content-type", "application/json");
+        let credentials = r#"{"user":"alice","password":"wonderland"}"#;
+        browser.request(request.body(Body::from(credentials)).unwrap())
+    };
+    assert_eq!(sign_in("https://blog.example.com").await.status(), 403);
+    let entered = sign_in("https://app.example.com").await;
+    assert_eq!(entered.text(), "welcome, user 1");
+    assert_eq!(
+        entered.headers()["access-control-allow-credentials"],
+        "true"
+    );
+    assert_eq!(browser.get("/me").await.text(), "1");
+}
+
+#[tokio::test]
+async fn stream_ends_with_the_session() {
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        stream::app(sessions, &site())
+    });
+    let browser = app.client();
+    browser.post("/enter", &()).await;
+    let leaving = async {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        browser.post("/leave", &()).await
+    };
+    let both = async { tokio::join!(browser.get("/dashboard"), leaving) };
+    let (page, _) = tokio::time::timeout(Duration::from_secs(30), both)
+        .await
+        .unwrap();
+    assert!(page.text().contains("open for 0 s"));
+}
+
+#[tokio::test]
+async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began() {
+    let address = serve(Router::new().route("/user", post("583231"))).await;
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        oauth::app(sessions, &site(), oauth::Provider(address))
+    });
+    let browser = app.client();
+    let sent = browser.get("/sign-in").await;
+    let (_, state) = sent.location().split_once("state=").unwrap();
+    let callback = async |browser: &TestClient| {
+        let request = Request::get(format!("/callback?code=1&state={state}"))
+            .header("sec-fetch-site", "cross-site");
+        browser
+            .request(request.body(Body::empty()).unwrap())
+            .await
+            .status()
+    };
+    assert_eq!(callback(&app.client()).await, 403);
+    assert_eq!(callback(&browser).await, 303);
+    assert_eq!(browser.get("/").await.text(), "You are user 583231.");
+}
+
+#[tokio::test]
+async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses_it() {
+    // The provider answers the sign-in and one refresh.
+    let calls = Arc::new(AtomicU32::new(0));
+    let token = move || {
+        ready(Json(match calls.fetch_add(1, Ordering::Relaxed) {
+            0 | 1 => json!({ "access_token": "a", "refresh_token": "r", "expires_in": 300 }),
+            _ => json!({ "error": "invalid_grant" }),
+        }))
+    };
+    let user = get(Json(json!({ "sub": "17" })));
+    let stand_in = Router::new()
+        .route("/token/", post(token))
+        .route("/userinfo/", user);
+    let provider = bff::Provider {
+        address: serve(stand_in).await,
+        client: ("shop".to_owned(), "secret".to_owned()),
+        http: reqwest::Client::new(),
+    };
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let app = TestApp::new(store, |sessions| {
+        bff::app(sessions, &site(), provider).unwrap()
+    });
+
+    let browser = app.client();
+    let sent = browser.get("/sign-in").await;
+    let state = sent
+        .location()
+        .split('&')
+        .find(|pair| pair.starts_with("state="));
+    let finish = format!("/finish?code=1&{}", state.unwrap());
+    assert_eq!(app.client().post(&finish, &()).await.status(), 403);
+    assert_eq!(browser.post(&finish, &()).await.status(), 200);
+    clock.advance(Duration::from_secs(300));
+    for reply in join_all((0..5).map(|_| browser.get("/api"))).await {
+        assert_eq!(reply.text(), r#"{"sub":"17"}"#);
+    }
+    clock.advance(Duration::from_secs(300));
+    assert_eq!(browser.get("/api").await.status(), 401);
+    assert!(app.sessions().devices_of(17).await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage() {
+    let view = async |headers: HeaderMap| {
+        if headers["cookie"] != "sessionid=live" {
+            return Err(StatusCode::NO_CONTENT);
+        }
+        Ok(Json(json!({
+            "key": KEY, "user": "17", "remember": true, "seconds_left": 60,
+            "entries": { "cart": ["a book"] }
+        })))
+    };
+    let address = serve(Router::new().route("/internal/session", get(view))).await;
+    let home = async |old: &str, cookie: &str| {
+        let app = TestApp::new(MemoryStore::new(), |sessions| {
+            moving_in::app(sessions, &site(), old)
+        });
+        let request = Request::get("/").header("cookie", format!("sessionid={cookie}"));
+        app.client()
+            .request(request.body(Body::empty()).unwrap())
+            .await
+    };
+    assert_eq!(
+        home(&address, "live").await.text(),
+        r#"user: 17, cart: ["a book"]"#
+    );
+    assert_eq!(home(&address, "ended").await.text(), "user: none, cart: []");
+    assert_eq!(
+        home(&format!("{address}/wrong"), "live").await.status(),
+        503
+    );
+}
+
+/// An application is tested in the same way on every store that takes a clock.
+async fn travels(store: impl SessionStore, clock: ManualClock) {
+    let app = with_users(store, readme::Db, readme_app);
+    let alice = app.signed_in(1).await;
+    clock.advance(Duration::from_secs(29 * 60));
+    assert_eq!(alice.get("/me").await.text(), "Hello, Alice!");
+    clock.advance(Duration::from_secs(31 * 60));
+    assert_eq!(alice.get("/me").await.status(), 401);
+}
+
+#[tokio::test]
+async fn time_travel_works_on_redis() {
+    let clock = ManualClock::default();
+    let store = store_redis::RedisStore::builder(test_servers::redis().url())
+        .prefix(&format!("{:x}:", rand::random::<u64>()))
+        .clock(clock.clone());
+    travels(store.connect().await.unwrap(), clock).await;
+}
+
+#[tokio::test]
+async fn time_travel_works_on_postgresql() {
+    let clock = ManualClock::default();
+    let store = store_postgres::PostgresStore::builder(test_servers::postgres().url())
+        .schema(format!("examples_{:x}", rand::random::<u64>()))
+        .clock(clock.clone());
+    store.migrate().await.unwrap();
+    travels(store.connect().await.unwrap(), clock).await;
+}
+
+#[tokio::test]
+async fn support_acts_as_a_customer_who_alone_can_pay() {
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        support::app(sessions, &site())
+    });
+    let alice = app.signed_in(1).await;
+    let bob = app.signed_in(2).await;
+    assert_eq!(alice.post("/act", &[("user", "bob")]).await.location(), "/");
+    assert_eq!(alice.post("/pay", &()).await.text(), "User 1 has paid.");
+
+    bob.post("/act", &[("user", "alice")]).await;
+    assert!(bob.get("/").await.text().contains("You are acting as"));
+    assert_eq!(bob.post("/pay", &()).await.status(), 403);
+    bob.post("/back", &()).await;
+    assert_eq!(bob.post("/pay", &()).await.text(), "User 2 has paid.");
+}
+
+#[tokio::test]
+async fn web_view_is_signed_in_by_a_link_for_one_use_and_ends_with_the_phone() {
+    let secret = Secret::parse(KEY).unwrap();
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        web_view::app(sessions, &site(), secret).unwrap()
+    });
+    let phone = app.client();
+    let view = app.client();
+    let tokens: serde_json::Value = phone.post("/sign-in", &[("user", "alice")]).await.json();
+    let refresh_token = tokens["refresh_token"].as_str().unwrap();
+    let link = phone
+        .post("/link", &[("refresh_token", refresh_token)])
+        .await;
+    let (_, code) = link.text().split_once('#').unwrap();
+    assert!(view.get("/open").await.text().contains("method=post"));
+    assert_eq!(view.get("/orders").await.status(), 401);
+    assert_eq!(
+        view.post("/open", &[("code", code)]).await.location(),
+        "/orders"
+    );
+    assert_eq!(view.get("/orders").await.text(), "The orders of user 1");
+    let thief = app.client();
+    assert_eq!(thief.post("/open", &[("code", code)]).await.status(), 403);
+}
+
+#[tokio::test]
+async fn provider_logout_ends_the_session_that_the_provider_names() {
+    const ISSUER: &str = "https://login.example.com";
+    let stand_in = test_servers::Provider::default();
+    let provider = IdentityProvider::new(ISSUER, "my-client-id", &stand_in.keys("1")).unwrap();
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let app = TestApp::new(store, |sessions| {
+        provider_logout::app(sessions, &site(), provider)
+    });
+    let laptop = app.client();
+    let tablet = app.client();
+    for (browser, sid) in [(&laptop, "1"), (&tablet, "2")] {
+        let claims = [("iss", ISSUER), ("sub", "alice"), ("sid", sid)];
+        browser.post("/sign-in", &claims).await;
+        assert_eq!(browser.get("/").await.text(), "Hello, alice!");
+    }
+    let now = clock.now().as_millis() / 1000;
+    let form = stand_in.logout_form(ISSUER, "my-client-id", "1", now);
+    let told = Request::post("/signed-out").body(Body::from(form)).unwrap();
+    assert_eq!(app.client().request(told).await.status(), 200);
+    assert_eq!(laptop.get("/").await.status(), 401);
+    assert_eq!(tablet.get("/").await.status(), 200);
+}
+
+#[tokio::test]
+async fn encrypted_keeps_a_note_that_the_file_does_not_show() {
+    let (folder, _, store) = database().await;
+    let key = EncryptionKey::parse(KEY).unwrap();
+    let app = TestApp::new(encrypted::encrypted(store, key), |sessions| {
+        encrypted::app(sessions, &site())
+    });
+    let browser = app.client();
+    browser.post("/", &[("text", "the cake is a lie")]).await;
+    assert!(browser.get("/").await.text().contains("A note of 17 bytes"));
+    for file in std::fs::read_dir(folder.path()).unwrap() {
+        let bytes = std::fs::read(file.unwrap().path()).unwrap();
+        assert!(!bytes.windows(4).any(|part| part == b"cake"));
+    }
+}
+
+mod documentation;
+mod store;

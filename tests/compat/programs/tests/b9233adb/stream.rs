@@ -1,0 +1,66 @@
+//! A page that is updated for as long as its user is signed in: the stream ends a moment after a
+//! sign-out, on whatever server that was, and an open page counts as used. `cargo run --bin stream`
+//!
+//! Sign in: `curl -c jar -X POST http://127.0.0.1:3000/enter`
+//! Watch: `curl -N -b jar http://127.0.0.1:3000/dashboard`
+//!
+//! In a package of your own: `cargo add futures-util`
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::Router;
+use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::routing::{get, post};
+use futures_util::{Stream, StreamExt, stream};
+use session_tower::{Error, Session, SessionLayer, Sessions, SignIn, SignedIn, Site};
+
+async fn dashboard(session: SignedIn) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
+    let handle = session.session().clone();
+    let ended = async move { handle.ended().await };
+
+    let events = stream::unfold((session, 0), async |(session, seconds)| {
+        if seconds > 0 {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+
+        // Writes once a minute at most, and fails when the session has ended.
+        if seconds % 60 == 0 {
+            session.touch().await.ok()?;
+        }
+
+        let event = Event::default().data(format!("open for {seconds} s"));
+        Some((Ok(event), (session, seconds + 1)))
+    });
+
+    Sse::new(events.take_until(Box::pin(ended))).keep_alive(KeepAlive::default())
+}
+
+/// Stands for your own sign-in: see `accounts/`.
+async fn enter(session: Session) -> Result<(), Error> {
+    let user_id = 1;
+    let ticket = session.sessions().begin_sign_in(user_id).await?;
+    Ok(session.sign_in(SignIn::new(ticket)).await?)
+}
+
+async fn leave(session: Session) -> Result<(), Error> {
+    Ok(session.sign_out().await?)
+}
+
+pub fn app(sessions: Sessions, site: &Site) -> Router {
+    Router::new()
+        .route("/enter", post(enter))
+        .route("/leave", post(leave))
+        .route("/dashboard", get(dashboard))
+        .layer(SessionLayer::for_site(sessions, site))
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let site = Site::from_env()?;
+    let app = app(Sessions::new(store_memory::MemoryStore::new()), &site);
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
+    println!("http://{}", listener.local_addr()?);
+    Ok(axum::serve(listener, app).await?)
+}

@@ -1,0 +1,176 @@
+use axum::extract::State;
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{get, post};
+use axum::{Form, Router};
+use maud::{DOCTYPE, Markup, html};
+use session_tower::{
+    BoxError, Current, Error, FlashLevel, Session, SessionLayer, Sessions, SignInQuery, Site,
+    Subject, Users, require_sign_in,
+};
+use sqlx::SqlitePool;
+use tokio::task::spawn_blocking;
+
+// 1. Users
+
+const TABLE: &str = "CREATE TABLE IF NOT EXISTS users (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    email TEXT NOT NULL UNIQUE COLLATE NOCASE,
+    hash TEXT NOT NULL)";
+
+#[derive(Clone)]
+struct User {
+    id: i64,
+    email: String,
+    hash: String,
+}
+
+#[derive(Clone)]
+struct Db(SqlitePool);
+
+impl Db {
+    async fn by_email(&self, email: &str) -> sqlx::Result<Option<User>> {
+        let query = sqlx::query_as("SELECT * FROM users WHERE email = ?");
+        let row = query.bind(email).fetch_optional(&self.0).await?;
+        Ok(row.map(|(id, email, hash)| User { id, email, hash }))
+    }
+}
+
+impl Users for Db {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        let query = sqlx::query_as("SELECT * FROM users WHERE id = ?");
+        let row = query.bind(id.as_str()).fetch_optional(&self.0).await?;
+        Ok(row.map(|(id, email, hash)| User { id, email, hash }))
+    }
+
+    fn id(user: &User) -> String {
+        user.id.to_string()
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        &user.hash
+    }
+}
+
+// 2. Templates and flash messages
+
+type Reply = Result<Response, Error>;
+
+async fn page(session: Session, body: Markup) -> Reply {
+    let page = html! {
+        (DOCTYPE)
+        @for message in session.flash_messages().await? {
+            p class=(message.level) { (message.text) }
+        }
+        (body)
+    };
+    Ok(page.into_response())
+}
+
+async fn form(session: Session, button: &str) -> Reply {
+    let submit_once = "this.querySelector('button').disabled = true";
+    let form = html! {
+        form method="post" onsubmit=(submit_once) {
+            label { "Email" input name="email" type="email"; }
+            label { "Password" input name="password" type="password"; }
+            button { (button) }
+        }
+    };
+    page(session, form).await
+}
+
+async fn refuse(session: Session, button: &str, reason: &str) -> Reply {
+    session.flash_as(FlashLevel::Error, reason).await?;
+    form(session, button).await
+}
+
+// 3. Sign-up and sign-in
+
+#[derive(serde::Deserialize)]
+struct Login {
+    email: String,
+    password: String,
+}
+
+async fn sign_up(session: Session, State(db): State<Db>, Form(login): Form<Login>) -> Reply {
+    let email = login.email.trim().to_owned();
+    if !email.contains('@') || login.password.chars().count() < 8 {
+        return refuse(session, "Sign up", "Invalid email, or short password.").await;
+    }
+
+    let hash = spawn_blocking(|| password_auth::generate_hash(login.password)).await?;
+    let insert = sqlx::query("INSERT OR IGNORE INTO users (email, hash) VALUES (?, ?)");
+    let inserted = insert.bind(&email).bind(&hash).execute(&db.0).await?;
+    if inserted.rows_affected() == 0 {
+        return refuse(session, "Sign up", "This email is taken.").await;
+    }
+
+    let id = inserted.last_insert_rowid();
+    session.sign_in_as(&User { id, email, hash }).await?;
+    session.flash_as(FlashLevel::Success, "Welcome!").await?;
+    Ok(Redirect::to("/").into_response())
+}
+
+async fn sign_in(
+    session: Session,
+    query: SignInQuery,
+    State(db): State<Db>,
+    Form(login): Form<Login>,
+) -> Reply {
+    let user = db.by_email(login.email.trim()).await?;
+    let verify = move || {
+        if user.is_none() {
+            password_auth::generate_hash(&login.password); // take equally long
+        }
+        user.filter(|user| password_auth::verify_password(&login.password, &user.hash).is_ok())
+    };
+    let Some(user) = spawn_blocking(verify).await? else {
+        return refuse(session, "Sign in", "Wrong email or password.").await;
+    };
+
+    session.sign_in_as(&user).await?;
+    Ok(Redirect::to(&query.return_to).into_response())
+}
+
+// 4. A protected page, and sign-out
+
+async fn home(session: Session, Current(user): Current<User>) -> Reply {
+    let body = html! {
+        p { "Hello, " (user.email) }
+        form method="post" action="/sign-out" { button { "Sign out" } }
+    };
+    page(session, body).await
+}
+
+async fn sign_out(session: Session) -> Reply {
+    session.sign_out().await?;
+    session.flash("You are signed out.").await?;
+    Ok(Redirect::to("/sign-in").into_response())
+}
+
+// 5. The site and its routes
+
+#[tokio::main]
+async fn main() -> Result<(), BoxError> {
+    tracing_subscriber::fmt::init();
+    let site = Site::from_env()?;
+
+    let db = Db(SqlitePool::connect("sqlite:users.db?mode=rwc").await?);
+    sqlx::query(TABLE).execute(&db.0).await?;
+    let store = store_sqlite::SqliteStore::open("sessions.db").await?;
+    let sessions = Sessions::builder(store).users(db.clone()).build();
+
+    let show = |button| get(move |session| form(session, button));
+    let app = Router::new()
+        .route("/", get(home))
+        .route_layer(require_sign_in("/sign-in"))
+        .route("/sign-up", show("Sign up").post(sign_up))
+        .route("/sign-in", show("Sign in").post(sign_in))
+        .route("/sign-out", post(sign_out))
+        .layer(SessionLayer::for_site(sessions, &site))
+        .with_state(db);
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
+    Ok(axum::serve(listener, app).await?)
+}
