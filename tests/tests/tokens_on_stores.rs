@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use session_conformance::{Outcome, Suite};
-use session_core::adapter::{HandlerOutcome, Presented};
+use session_core::adapter::{HandlerOutcome, Presented, Repeats};
 use session_core::store::record::SessionSecret;
 use session_core::store::{ErrorKind, NewRecord, SessionId, SessionStore, Shard};
 use session_core::{ManualClock, SessionHandle, Sessions, SignIn, Subject, Timeouts};
@@ -170,6 +170,22 @@ async fn lost_answers_and_thieves(site: &Site) {
     }
 }
 
+/// The store has applied an exchange, but the phone got an error, and retries after a long outage.
+async fn a_refresh_without_a_response_starts_no_window(site: &Site) {
+    let first = site.sign_in().await;
+    let repeats = Repeats {
+        window: Duration::from_secs(30),
+        forgive: false,
+    };
+    let failed = site.request(&first);
+    failed.exchange_number(0, repeats).await.unwrap();
+
+    site.pass(600);
+    assert!(trade(&site.servers[1], &first).await.is_some());
+    site.pass(30);
+    assert!(trade(&site.servers[0], &first).await.is_none());
+}
+
 /// SECURITY 130
 async fn the_owner_ends(site: &Site, copy: &TokenResponse) {
     let tokens = &site.servers[0];
@@ -198,6 +214,7 @@ async fn a_full_session_gets_new_tokens(site: &Site) {
 async fn hold(site: Site) {
     fifty_refreshes_give_one_successor(&site).await;
     lost_answers_and_thieves(&site).await;
+    a_refresh_without_a_response_starts_no_window(&site).await;
     a_full_session_gets_new_tokens(&site).await;
 }
 

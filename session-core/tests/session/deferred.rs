@@ -141,6 +141,20 @@ async fn a_later_cookie_is_promoted_before_the_response_even_in_the_first_thirty
 }
 
 #[tokio::test]
+async fn a_renewal_that_overtakes_the_work_of_the_first_page_ends_the_predecessor() {
+    let (world, frozen) = Frozen::world();
+    let (mut jar, before) = signed_in_with_a_cart(&world).await;
+    world.read(&mut jar, "cart").await;
+
+    let session = world.request(&jar);
+    session.renew().await.unwrap();
+    world.answer(&session, &mut jar).await;
+
+    join_all(frozen.take()).await;
+    assert_ne!(world.verdict(&before).await, Verdict::Accepted);
+}
+
+#[tokio::test]
 async fn beyond_the_bound_a_request_waits_for_its_work() {
     let (world, frozen) = Frozen::world();
     let mut jars = Vec::new();

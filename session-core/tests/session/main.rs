@@ -25,6 +25,7 @@ mod interleavings;
 mod long_requests;
 mod one_time_links;
 mod own_session;
+mod own_sign_in;
 mod planted_cookies;
 mod providers;
 mod random_walks;

@@ -156,6 +156,78 @@ async fn after_an_outage_the_same_token_works() {
     }
 }
 
+/// Refreshes with a store that applies the exchange, and then cannot say so.
+async fn fail_after_the_write(world: &World, held: &TokenResponse) {
+    let mut pause = world.store.pause(&[Verb::Apply]);
+    let outage = async {
+        pause.arrival().await;
+        world.store.fail(Verb::Apply, Fault::AnswerLost);
+        world.store.fail_all(&Verb::ALL, Fault::Refused);
+        drop(pause);
+    };
+
+    let (failed, ()) = tokio::join!(world.refresh(held), outage);
+    assert!(matches!(failed, Err(TokenError::Session(_))));
+    world.store.heal();
+}
+
+/// SECURITY 132; case 9: the window begins with the response, however late that is.
+#[tokio::test]
+async fn a_refresh_that_has_failed_starts_no_window() {
+    let world = World::new();
+    let first = world.sign_in().await;
+    fail_after_the_write(&world, &first).await;
+
+    world.pass(3600);
+    let second = world.refresh(&first).await.unwrap();
+    world.pass(29);
+    let again = world.refresh(&first).await.unwrap();
+    assert_eq!(again.refresh_token, second.refresh_token);
+    assert!(!world.events().contains(&EventKind::ReuseSuspected));
+
+    world.pass(1);
+    assert!(is_refused(&world.refresh(&first).await));
+    assert!(is_refused(&world.refresh(&second).await));
+}
+
+/// SECURITY 75
+#[tokio::test]
+async fn without_a_window_a_refresh_that_has_failed_may_have_spent_its_token() {
+    let world = World::with(|builder| builder.window(Duration::ZERO));
+    let first = world.sign_in().await;
+    fail_after_the_write(&world, &first).await;
+
+    assert!(is_refused(&world.refresh(&first).await));
+}
+
+#[tokio::test]
+async fn a_token_whose_refresh_has_failed_is_revoked_like_any_other() {
+    let world = World::new();
+    let first = world.sign_in().await;
+    fail_after_the_write(&world, &first).await;
+
+    let phone = request(&world.tokens, &first);
+    let renewed = world
+        .tokens
+        .renew(&phone, refresh_of(&first))
+        .await
+        .unwrap();
+
+    assert!(is_refused(&world.refresh(&first).await));
+    world.refresh(&renewed).await.unwrap();
+}
+
+#[tokio::test]
+async fn forgiving_tokens_cost_one_write() {
+    let world = World::with(session_token::TokensBuilder::forgive_lost_answers);
+    let first = world.sign_in().await;
+    world.store.calls();
+
+    world.refresh(&first).await.unwrap();
+
+    assert_eq!(world.store.calls(), [Verb::Load, Verb::Apply]);
+}
+
 /// Case 10: the store has lost the last rotation.
 #[tokio::test]
 async fn a_token_ahead_of_the_record_is_taken() {

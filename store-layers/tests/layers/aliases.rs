@@ -2,6 +2,7 @@
 //! user then has.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
 use session_core::store::bulk::Walk;
@@ -11,6 +12,7 @@ use session_core::store::{
 use store_layers::{Encrypted, EncryptionKey};
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
+use tokio::time::{Instant, timeout};
 
 use crate::connecting::{
     Late, Stack, assert_starts_do_not_matter, cached, draining, finish, keyed, sharded, sign_in,
@@ -192,6 +194,72 @@ async fn the_store_of_the_unkeyed_alias_is_needed_only_if_a_server_writes_that()
         assert_eq!(error.kind(), ErrorKind::Unavailable);
         assert!(after.sessions_of(&bob).await.is_err());
     }
+}
+
+/// Lists and revokes a user's sessions while the other store hangs. Returns the time that each took.
+async fn wait_beside_a_hanging_store(stack: Stack, user: &str, hanging: usize) -> [Duration; 2] {
+    let stores = scripted();
+    let server = started_after(stack, &stores);
+    let user = subject(user);
+    let id = sign_in(&server, &user).await;
+    let _pause = stores[hanging].pause(&Verb::ALL);
+
+    let limit = server.facts().time_limit;
+    let list = timeout(limit, timed(ids(&server, &user)));
+    let (listed, listing) = list.await.expect("the list ends");
+    let revoke = timeout(limit, timed(server.revoke(&user, None)));
+    let (revoked, revoking) = revoke.await.expect("the revoke ends");
+
+    assert_eq!(listed, [id]);
+    assert_eq!(revoked.unwrap(), [id]);
+    [listing, revoking]
+}
+
+#[expect(clippy::disallowed_methods, reason = "tokio's clock is paused")]
+async fn timed<T>(call: impl Future<Output = T>) -> (T, Duration) {
+    let began = Instant::now();
+    (call.await, began.elapsed())
+}
+
+/// Each user's unkeyed shard is in the store that hangs. One of the two also has the list of keys.
+const BESIDE_HANGING: [(&str, usize); 2] = [("alice", 0), ("bob", 1)];
+
+#[tokio::test(start_paused = true)]
+async fn a_store_that_hangs_holds_the_hidden_users_of_another_up_only_briefly() {
+    for stack in SHARDED {
+        for (user, hanging) in BESIDE_HANGING {
+            let waits = wait_beside_a_hanging_store(stack, user, hanging).await;
+            assert!(waits.iter().all(|wait| wait.as_secs() <= 1), "{waits:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_asks_only_the_users_own_store_if_no_server_hides_users() {
+    let stacks: [Stack; 2] = [
+        |stores| encrypted(sharded(stores)),
+        |stores| sharded(stores.map(encrypted)),
+    ];
+    for stack in stacks {
+        for (user, hanging) in BESIDE_HANGING {
+            let [listing, _] = wait_beside_a_hanging_store(stack, user, hanging).await;
+            assert_eq!(listing, Duration::ZERO);
+        }
+    }
+}
+
+/// The list of keys forgets a server after two weeks, and its sessions may last longer.
+#[tokio::test(start_paused = true)]
+async fn a_revoke_finds_hidden_users_although_no_server_hides_them_any_more() {
+    let stores = scripted();
+    let alice = subject("alice");
+    let id = sign_in(&started_before(SHARDED[0], &stores).await, &alice).await;
+    for store in &stores {
+        store.revoke(&subject("session:keys"), None).await.unwrap();
+    }
+
+    let plain = started_after(|stores| encrypted(sharded(stores)), &stores);
+    assert_eq!(plain.revoke(&alice, None).await.unwrap(), [id]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -155,8 +155,8 @@ async fn sessions_follow_a_store_that_opens_later() {
 #[derive(Debug)]
 struct WithFacts(StoreFacts);
 
-impl Interceptor<MemoryStore> for WithFacts {
-    fn facts<'a>(&'a self, _: &'a MemoryStore) -> &'a StoreFacts {
+impl<S: SessionStore> Interceptor<S> for WithFacts {
+    fn facts<'a>(&'a self, _: &'a S) -> &'a StoreFacts {
         &self.0
     }
 }
@@ -181,6 +181,22 @@ async fn sessions_learn_the_time_of_a_server_as_soon_as_it_is_open() {
 #[tokio::test(start_paused = true)]
 async fn shards_follow_stores_that_open_later() {
     assert_starts_do_not_matter(sharded).await;
+}
+
+/// An application's own layer may copy the properties of its store once, when it is built.
+#[tokio::test(start_paused = true)]
+async fn a_shard_serves_its_users_alone_behind_a_layer_that_stays_provisional() {
+    let opening = [MemoryStore::new(), MemoryStore::new()].map(Late::new);
+    let store = sharded(opening.each_ref().map(|late| {
+        let facts = WithFacts(late.store().facts().clone());
+        Arc::new(Intercept::new(late.store(), facts)) as _
+    }));
+    opening[0].open().await;
+
+    let alice = subject("alice");
+    let id = sign_in(&store, &alice).await;
+    assert_eq!(ids(&store, &alice).await, [id]);
+    assert_eq!(store.revoke(&alice, None).await.unwrap(), [id]);
 }
 
 #[tokio::test(start_paused = true)]

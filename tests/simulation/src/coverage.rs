@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::generate::move_names;
 use crate::moves::name;
 use crate::story::Story;
 use crate::world::LAYERS;
@@ -22,9 +21,8 @@ pub(crate) struct Coverage {
     on_layers: BTreeSet<(usize, usize)>,
 }
 
-impl Default for Coverage {
-    fn default() -> Self {
-        let mut names = move_names();
+impl Coverage {
+    pub(crate) fn new(mut names: Vec<String>) -> Self {
         names.dedup();
         Self {
             names,
@@ -32,9 +30,7 @@ impl Default for Coverage {
             on_layers: BTreeSet::new(),
         }
     }
-}
 
-impl Coverage {
     pub(crate) fn add(&mut self, story: &[Played]) {
         let mut earlier = BTreeSet::new();
         for Played { name, layers } in story {

@@ -1,28 +1,27 @@
 //! Makes a failing story as short and plain as it can be.
 
-use crate::story::{Story, Trouble};
+use crate::story::{Playable, Story};
 
 /// Simplifies a story for as long as it `still_fails`.
-pub(crate) fn shrink(mut story: Story, still_fails: impl Fn(&Story) -> bool) -> Story {
+pub(crate) fn shrink<S: Playable>(
+    mut story: Story<S>,
+    still_fails: impl Fn(&Story<S>) -> bool,
+) -> Story<S> {
     loop {
         let before = story.clone();
-        let mut attempt = |story: &mut Story, simplify: &dyn Fn(&mut Story)| {
+        let mut attempt = |story: &mut Story<S>, simplify: &dyn Fn(&mut Story<S>)| {
             let mut simpler = story.clone();
             simplify(&mut simpler);
-            if simpler != *story && still_fails(&simpler) {
+            if simpler != *story && S::is_fair(&simpler) && still_fails(&simpler) {
                 *story = simpler;
             }
         };
         remove_steps(&mut story, &mut attempt);
         simplify_setup(&mut story, &mut attempt);
         for at in 0..story.steps.len() {
-            attempt(&mut story, &|it| it.steps[at].trouble = None);
-            attempt(&mut story, &|it| it.steps[at].server = 0);
-            attempt(&mut story, &|story| {
-                if let Some(Trouble::Held(_, steps @ 1..)) = &mut story.steps[at].trouble {
-                    *steps -= 1;
-                }
-            });
+            for simpler in story.steps[at].simpler() {
+                attempt(&mut story, &|it| it.steps[at] = simpler.clone());
+            }
         }
         if story == before {
             return story;
@@ -31,9 +30,9 @@ pub(crate) fn shrink(mut story: Story, still_fails: impl Fn(&Story) -> bool) -> 
 }
 
 /// Applies a simplification if the story still fails with it.
-type Attempt<'a> = dyn FnMut(&mut Story, &dyn Fn(&mut Story)) + 'a;
+type Attempt<'a, S> = dyn FnMut(&mut Story<S>, &dyn Fn(&mut Story<S>)) + 'a;
 
-fn remove_steps(story: &mut Story, attempt: &mut Attempt<'_>) {
+fn remove_steps<S>(story: &mut Story<S>, attempt: &mut Attempt<'_, S>) {
     for count in [8, 3, 1] {
         for at in (0..story.steps.len()).step_by(count).rev() {
             attempt(story, &|it| {
@@ -44,7 +43,7 @@ fn remove_steps(story: &mut Story, attempt: &mut Attempt<'_>) {
     }
 }
 
-fn simplify_setup(story: &mut Story, attempt: &mut Attempt<'_>) {
+fn simplify_setup<S>(story: &mut Story<S>, attempt: &mut Attempt<'_, S>) {
     for feature in story.setup.features.clone() {
         attempt(story, &|it| it.setup.features.retain(|on| *on != feature));
     }

@@ -5,6 +5,7 @@
 
 mod coverage;
 mod generate;
+mod honest;
 mod model;
 mod moves;
 mod play;
@@ -15,6 +16,7 @@ mod story;
 mod world;
 
 use std::ops::Range;
+use std::path::Path;
 use std::time::Duration;
 use std::{env, fs};
 
@@ -22,7 +24,7 @@ use crate::coverage::Coverage;
 use crate::generate::generate;
 use crate::play::play;
 use crate::search::{Findings, search};
-use crate::story::Story;
+use crate::story::{Playable, Step, Story};
 use crate::world::Backend;
 
 /// The seeds of an ordinary run. They are fixed, so that a change is judged by the same stories.
@@ -32,33 +34,67 @@ const SPARE_SEEDS: Range<u64> = 1_225..20_000;
 const SQLITE_SEEDS: Range<u64> = 1_200..1_225;
 /// The part of the seeds in memory that the quick tier plays: too few for every pair of moves.
 const QUICK_SEEDS: Range<u64> = 0..100;
+/// The stores of the honest stories, each with its first seed.
+const HONEST_SEEDS: [(&str, u64); 2] = [("memory", 0), ("keyed-memory", 10_000)];
 
 #[test]
 fn random_stories_keep_the_promises() {
-    if let Some(findings) = long_run() {
+    if let Some(findings) = long_run::<Step>() {
         return findings.assert_none();
     }
-    if env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier != "quick") {
-        let mut findings = search("memory", MEMORY_SEEDS, Duration::MAX);
+    if is_above_quick_tier() {
+        let mut findings = search::<Step>("memory", MEMORY_SEEDS, Duration::MAX);
         findings.assert_none();
         play_missing_pairs(&mut findings.coverage);
         findings.coverage.assert_complete();
     } else {
-        search("memory", QUICK_SEEDS, Duration::MAX).assert_none();
+        search::<Step>("memory", QUICK_SEEDS, Duration::MAX).assert_none();
     }
-    search("sqlite", SQLITE_SEEDS, Duration::MAX).assert_none();
+    search::<Step>("sqlite", SQLITE_SEEDS, Duration::MAX).assert_none();
 }
 
 #[test]
 fn recorded_stories_keep_the_promises() {
-    let backend = Backend::open(&store());
+    replay::<Step>("stories", &store());
+}
+
+#[test]
+fn honest_stories_sign_nobody_out() {
+    if let Some(findings) = long_run::<honest::Step>() {
+        return findings.assert_none();
+    }
+
+    let is_complete = is_above_quick_tier();
+    for (store, first) in HONEST_SEEDS {
+        let count = if is_complete { 1_000 } else { 100 };
+        let findings = search::<honest::Step>(store, first..first + count, Duration::MAX);
+        findings.assert_none();
+        if is_complete {
+            findings.coverage.assert_complete();
+        }
+    }
+}
+
+#[test]
+fn recorded_honest_stories_sign_nobody_out() {
+    replay::<honest::Step>("stories/honest", "keyed-memory");
+}
+
+/// Plays the stories that are recorded in a folder, or in one file.
+fn replay<S: Playable>(path: &str, store: &str) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    let files = match path.read_dir() {
+        Ok(folder) => folder.map(|file| file.unwrap().path()).collect(),
+        Err(_) => vec![path],
+    };
+
+    let backend = Backend::open(store);
     let mut failures = String::new();
-    for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/stories")).unwrap() {
-        let path = file.unwrap().path();
-        let story: Story = fs::read_to_string(&path).unwrap().parse().unwrap();
-        let report = play(&story, &backend);
+    for file in files.iter().filter(|file| !file.is_dir()) {
+        let story: Story<S> = fs::read_to_string(file).unwrap().parse().unwrap();
+        let report = S::play(&story, &backend);
         if report.failure.is_some() {
-            failures += &format!("\n{}\n{report}", path.display());
+            failures += &format!("\n{}\n{report}", file.display());
         }
     }
     assert!(failures.is_empty(), "{failures}");
@@ -81,7 +117,7 @@ fn play_missing_pairs(coverage: &mut Coverage) {
 }
 
 /// Runs the search that the environment asks for, if it asks for one.
-fn long_run() -> Option<Findings> {
+fn long_run<S: Playable>() -> Option<Findings<S>> {
     let seeds = env::var("SESSION_TEST_SEEDS").ok().map(|seeds| {
         let (first, end) = seeds.split_once("..").expect("seeds such as 0..100000");
         first.parse().unwrap()..end.parse().unwrap()
@@ -92,6 +128,10 @@ fn long_run() -> Option<Findings> {
         let seeds = seeds.unwrap_or(0..u64::MAX);
         search(&store(), seeds, time.unwrap_or(Duration::MAX))
     })
+}
+
+fn is_above_quick_tier() -> bool {
+    env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier != "quick")
 }
 
 fn store() -> String {

@@ -3,15 +3,49 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::coverage::Played;
+use crate::generate::{generate, move_names};
+use crate::model::Failure;
 use crate::moves::Move;
+use crate::play::play;
 use crate::setup::Setup;
+use crate::world::Backend;
 
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Story {
+pub(crate) struct Story<S = Step> {
     pub(crate) setup: Setup,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<S>,
+}
+
+/// The step of one kind of story. Each kind has a generator and a player of its own.
+pub(crate) trait Playable: Clone + PartialEq + Serialize + DeserializeOwned {
+    /// The names of all moves, as a [`Report`] lists them.
+    fn names() -> Vec<String>;
+
+    fn generate(seed: u64) -> Story<Self>;
+
+    fn play(story: &Story<Self>, backend: &Backend) -> Report;
+
+    /// Returns `false` for a story that must not stand in for a longer one, because it may fail for
+    /// another reason.
+    fn is_fair(_story: &Story<Self>) -> bool {
+        true
+    }
+
+    /// The steps that are like this one, but plainer.
+    fn simpler(&self) -> Vec<Self>;
+}
+
+/// The result of a story. It prints as the story in words.
+#[derive(Debug, Default)]
+pub(crate) struct Report {
+    pub(crate) setup: Setup,
+    pub(crate) lines: Vec<String>,
+    pub(crate) played: Vec<Played>,
+    pub(crate) failure: Option<Failure>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -32,6 +66,32 @@ impl Step {
             server,
             trouble,
         }
+    }
+}
+
+impl Playable for Step {
+    fn names() -> Vec<String> {
+        move_names()
+    }
+
+    fn generate(seed: u64) -> Story {
+        generate(seed)
+    }
+
+    fn play(story: &Story, backend: &Backend) -> Report {
+        play(story, backend)
+    }
+
+    fn simpler(&self) -> Vec<Self> {
+        let mut simpler = vec![
+            Self::new(self.action, self.server, None),
+            Self::new(self.action, 0, self.trouble),
+        ];
+        if let Some(Trouble::Held(point, steps @ 1..)) = self.trouble {
+            let shorter = Trouble::Held(point, steps - 1);
+            simpler.push(Self::new(self.action, self.server, Some(shorter)));
+        }
+        simpler
     }
 }
 
@@ -91,7 +151,7 @@ pub(crate) enum Fault {
     ReadOnly,
 }
 
-impl fmt::Display for Story {
+impl<S: Playable> fmt::Display for Story<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", serde_json::to_string(&self.setup).unwrap())?;
         let mut steps = self.steps.iter();
@@ -99,7 +159,7 @@ impl fmt::Display for Story {
     }
 }
 
-impl FromStr for Story {
+impl<S: Playable> FromStr for Story<S> {
     type Err = serde_json::Error;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -108,6 +168,19 @@ impl FromStr for Story {
             setup: serde_json::from_str(lines.next().unwrap_or_default())?,
             steps: lines.map(serde_json::from_str).collect::<Result<_, _>>()?,
         })
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "  {:?}", self.setup)?;
+        for line in &self.lines {
+            writeln!(f, "  {line}")?;
+        }
+        match &self.failure {
+            Some(Failure { kind, detail }) => writeln!(f, "  BROKEN: {kind} {detail}"),
+            None => writeln!(f, "  All promises were kept this time."),
+        }
     }
 }
 

@@ -36,8 +36,6 @@ use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::runtime::Builder;
-use tokio::task::LocalSet;
 use tokio::time::{sleep, timeout};
 
 use self::client::Client;
@@ -48,33 +46,21 @@ use self::pages::Stream;
 use self::request::{Route, Sent};
 use self::users::Calls;
 use crate::coverage::Played;
-use crate::model::{Checked, CredentialNo, Failure, Model, ensure};
+use crate::model::{Checked, CredentialNo, Model, ensure};
 use crate::moves::{Device, Move, Token, name};
 use crate::setup::{Feature, HOUR, Setup};
-use crate::story::{Step, Story, Trouble};
-use crate::world::{Backend, HANG, Peer, Server, World};
+use crate::story::{Report, Step, Story, Trouble};
+use crate::world::{Backend, HANG, Peer, Server, World, in_simulated_time};
 
 /// The pause between two steps, in which background tasks catch up.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The result of a story. It prints as the story in words.
-#[derive(Debug, Default)]
-pub(crate) struct Report {
-    setup: Setup,
-    lines: Vec<String>,
-    pub(crate) played: Vec<Played>,
-    pub(crate) failure: Option<Failure>,
-}
-
 pub(crate) fn play(story: &Story, backend: &Backend) -> Report {
-    let mut runtime = Builder::new_current_thread();
-    let runtime = runtime.enable_time().start_paused(true).build().unwrap();
-    let play = async {
+    in_simulated_time(async {
         let mut player = Player::new(&story.setup, backend).await;
         player.report.failure = Box::pin(player.play(&story.steps)).await.err();
         player.report
-    };
-    LocalSet::new().block_on(&runtime, play)
+    })
 }
 
 struct Player<'a> {
@@ -410,17 +396,4 @@ impl<'a> Player<'a> {
 /// Picks one of several things, counting from the last.
 fn pick<T: Copy>(all: &[T], nth: usize) -> Option<T> {
     all.iter().rev().cycle().nth(nth).copied()
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "  {:?}", self.setup)?;
-        for line in &self.lines {
-            writeln!(f, "  {line}")?;
-        }
-        match &self.failure {
-            Some(Failure { kind, detail }) => writeln!(f, "  BROKEN: {kind} {detail}"),
-            None => writeln!(f, "  All promises were kept this time."),
-        }
-    }
 }

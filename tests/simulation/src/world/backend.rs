@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use session_core::store::{Remember, SessionId, Shard, SharedStore};
+use session_core::store::{Remember, SessionId, Shard, Sharding, SharedStore};
 use session_core::{Clock as _, ManualClock, StoreError, Timestamp};
 use store_cluster::{ClusterStore, WriteAck};
 use store_memory::MemoryStore;
@@ -43,12 +43,16 @@ impl Backend {
         };
         Self {
             stores: [(); 4].map(open),
-            reports_changes: kind == "memory",
+            reports_changes: kind.ends_with("memory"),
             clock,
             runtime,
-            does_io: kind != "memory",
+            does_io: !kind.ends_with("memory"),
             _folder: folder,
         }
+    }
+
+    pub(crate) fn sharding(&self) -> &Sharding {
+        &self.stores[0][0].facts().sharding
     }
 
     /// The runtime on which calls must run, unless they can run in simulated time.
@@ -82,6 +86,10 @@ async fn open_store(kind: &str, clock: ManualClock, folder: &TempDir) -> Result<
     let store: SharedStore = match kind {
         "cluster" => return start_cluster(&id, clock).await,
         "memory" => Arc::new(MemoryStore::builder().clock(clock).build()),
+        "keyed-memory" => {
+            let store = MemoryStore::builder().sharding(Sharding::keyed(&[7; 32]));
+            Arc::new(store.clock(clock).build())
+        }
         "sqlite" => {
             let store = SqliteStore::builder(folder.path().join(name));
             Arc::new(store.clock(clock).time_limit(MINUTE).open().await?)

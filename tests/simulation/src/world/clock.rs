@@ -5,7 +5,16 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use session_core::{Clock, Timestamp};
+use tokio::runtime::Builder;
+use tokio::task::LocalSet;
 use tokio::time::Instant;
+
+/// Runs a story on one thread. Time jumps ahead whenever everything waits.
+pub(crate) fn in_simulated_time<T>(story: impl Future<Output = T>) -> T {
+    let mut runtime = Builder::new_current_thread();
+    let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+    LocalSet::new().block_on(&runtime, story)
+}
 
 /// Clones show the same time.
 #[derive(Clone, Debug)]

@@ -14,13 +14,24 @@ pub(crate) struct Deferred(Arc<Mutex<State>>);
 #[derive(Default)]
 struct State {
     is_frozen: bool,
+    /// Set if work starts at once, as on a real server, and does not wait for the player.
+    is_spawned: bool,
     /// Each with the hold on its server's calls.
     waiting: Vec<(Hold, BoxFuture<'static, ()>)>,
 }
 
 impl Deferred {
     pub(super) fn push(&self, hold: &Hold, work: BoxFuture<'static, ()>) {
-        self.0.lock().waiting.push((hold.clone(), work));
+        let mut state = self.0.lock();
+        if state.is_spawned {
+            tokio::spawn(work);
+        } else {
+            state.waiting.push((hold.clone(), work));
+        }
+    }
+
+    pub(crate) fn spawn_from_now_on(&self) {
+        self.0.lock().is_spawned = true;
     }
 
     pub(crate) fn set_frozen(&self, is_frozen: bool) {

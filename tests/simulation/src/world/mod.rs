@@ -9,6 +9,7 @@ mod feed;
 pub(crate) mod former;
 mod hold;
 mod network;
+mod outage;
 mod peer;
 pub(crate) mod provider;
 mod server;
@@ -21,13 +22,15 @@ use tokio::sync::watch;
 
 pub(crate) use self::app::{Handler, Request, Response};
 pub(crate) use self::backend::Backend;
-pub(crate) use self::clock::SimulatedClock;
+pub(crate) use self::clock::{SimulatedClock, in_simulated_time};
 pub(crate) use self::database::{Database, Row};
 use self::deferred::Deferred;
 pub(crate) use self::hold::Hold;
 pub(crate) use self::network::{HANG, Network};
+use self::outage::Outages;
+pub(crate) use self::outage::{Outage, Symptom};
 pub(crate) use self::peer::Peer;
-pub(crate) use self::server::{LAYERS, Server};
+pub(crate) use self::server::{LAYERS, STARTS_BEFORE_STORES, Server};
 use crate::moves::FeedState;
 use crate::setup::Setup;
 
@@ -40,6 +43,7 @@ pub(crate) struct World<'a> {
     /// The clocks of the servers' machines.
     pub(crate) machine_clocks: [SimulatedClock; 3],
     pub(crate) network: Arc<Network>,
+    pub(crate) outages: Outages,
     pub(crate) database: Database,
     /// The hold of the current step, and of the calls of a server that is started in it.
     pub(crate) hold: Hold,
@@ -58,6 +62,7 @@ impl<'a> World<'a> {
             setup,
             backend,
             machine_clocks: skews.map(|seconds| clock.ahead_by(seconds)),
+            outages: Outages::new(clock.clone()),
             clock,
             network: Arc::default(),
             database: Database::new(),

@@ -113,7 +113,8 @@ impl World<'_> {
             store_clock: self.backend.clock.clone(),
             io: self.backend.io(),
         };
-        Arc::new(Intercept::new(Arc::clone(store), connection))
+        let store = Intercept::new(Arc::clone(store), connection);
+        self.outages.before(Arc::new(store), number)
     }
 }
 

@@ -1,0 +1,320 @@
+//! Browsers and phones. They follow redirects, refresh their tokens, and retry a 503 until it ends.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::Value;
+use tokio::sync::OwnedMutexGuard;
+use tokio::time::sleep;
+
+use super::handlers::{Body, Context, Page};
+use super::play::Site;
+use super::{Action, Visit};
+use crate::model::{Checked, ensure};
+use crate::setup::{Feature, MINUTE, SECOND};
+use crate::world::{Handler, Request, Response};
+
+const SESSION_COOKIE: &str = "__Host-id";
+
+/// No outage lasts as long.
+const PATIENCE: Duration = MINUTE.saturating_mul(20);
+
+/// The credentials of a device, which all its tabs share.
+#[derive(Default)]
+pub(super) struct Credentials {
+    /// Each value with the time at which it expires.
+    cookies: BTreeMap<String, (String, Duration)>,
+    access_token: String,
+    refresh_token: String,
+    lock: Arc<tokio::sync::Mutex<()>>,
+}
+
+/// The course of a visit, as its user saw it.
+pub(super) struct Trace {
+    pub(super) visit: Visit,
+    pub(super) began: Duration,
+    pub(super) ended: Duration,
+    pub(super) outcome: Outcome,
+    /// Set if the store was not healthy when it began.
+    pub(super) met_outage: bool,
+    /// Set if requests may have overtaken each other.
+    pub(super) met_delays: bool,
+    /// Set if a response was a 503.
+    pub(super) has_failed: bool,
+    /// The duration of its slowest request.
+    pub(super) longest_wait: Duration,
+    /// Set if a response had a new cookie or new tokens.
+    pub(super) has_new_credentials: bool,
+    /// Set if the user's password is another one afterwards.
+    pub(super) has_changed_password: bool,
+    /// The name of the entry that a write adds.
+    pub(super) entry: String,
+    /// The entries that a read has found.
+    pub(super) entries: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Outcome {
+    Done,
+    /// With the status, and the last part of the problem's type or OAuth's `error`.
+    Refused(u16, String),
+    Lost,
+}
+
+/// A visit in progress.
+pub(super) struct Tab<'a> {
+    site: &'a Site<'a>,
+    trace: Trace,
+    requests: usize,
+}
+
+impl<'a> Tab<'a> {
+    pub(super) async fn visit(site: &'a Site<'a>, visit: Visit, entry: String) -> Checked<Trace> {
+        sleep(Duration::from_millis(visit.after)).await;
+        let trace = Trace {
+            visit,
+            began: site.now(),
+            ended: site.now(),
+            outcome: Outcome::Lost,
+            met_outage: !site.world.outages.time_left().is_zero(),
+            met_delays: site.world.network.is_slow(),
+            has_failed: false,
+            longest_wait: Duration::ZERO,
+            has_new_credentials: false,
+            has_changed_password: false,
+            entry,
+            entries: Vec::new(),
+        };
+        let mut tab = Self {
+            site,
+            trace,
+            requests: 0,
+        };
+
+        let password = || site.world.database.row(visit.device.user()).password;
+        let before = password();
+        tab.trace.outcome = tab.act().await?;
+        tab.trace.ended = site.now();
+        tab.trace.has_changed_password = password() != before;
+        Ok(tab.trace)
+    }
+
+    async fn act(&mut self) -> Checked<Outcome> {
+        let Visit { device, action, .. } = self.trace.visit;
+        match action {
+            Action::Poll => {
+                for _ in 0..5 {
+                    self.open(Page::Of(action)).await?;
+                    sleep(2 * SECOND / 5).await;
+                }
+            }
+            Action::SignInWithCode => match self.open(Page::Password).await? {
+                Outcome::Done => sleep(5 * SECOND).await,
+                other => return Ok(other),
+            },
+            Action::SignOutAndIn => {
+                self.open(Page::SignOut).await?;
+                sleep(5 * SECOND).await;
+            }
+            _ => {}
+        }
+
+        let outcome = self.open(Page::Of(action)).await?;
+        let is_form = !matches!(
+            action,
+            Action::Read | Action::Poll | Action::ListDevices | Action::Write
+        );
+        let redirects = is_form && !device.has_tokens();
+        if redirects && outcome == Outcome::Done {
+            self.open(Page::Of(Action::Read)).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Requests a page. A phone whose access token is refused gets a new one, and tries again.
+    async fn open(&mut self, page: Page) -> Checked<Outcome> {
+        let outcome = self.retry(page).await?;
+        let has_sent_token = self.trace.visit.device.has_tokens()
+            && !matches!(page, Page::Of(Action::SignIn | Action::Refresh));
+        if !has_sent_token || !matches!(outcome, Outcome::Refused(401, _)) {
+            return Ok(outcome);
+        }
+
+        match self.retry(Page::Of(Action::Refresh)).await? {
+            Outcome::Done => self.retry(page).await,
+            refused => Ok(refused),
+        }
+    }
+
+    /// Sends a request until the store is back. After a conflict, the user reloads once.
+    async fn retry(&mut self, page: Page) -> Checked<Outcome> {
+        let _lock = self.lock_tokens(page).await;
+        let began = self.site.now();
+        let mut may_reload = true;
+        loop {
+            let outcome = self.send(page).await?;
+            let waited = self.site.now() - began;
+            match &outcome {
+                Outcome::Refused(503, _) => ensure!(waited < PATIENCE, "a 503 never ends", page),
+                Outcome::Refused(409, why) if may_reload && why != "limit-reached" => {
+                    may_reload = false;
+                }
+                _ => return Ok(outcome),
+            }
+            sleep((2 * SECOND).max(waited / 3)).await;
+        }
+    }
+
+    /// Takes the lock under which a phone replaces its tokens, as the guide advises. An app that only
+    /// refreshes may do without.
+    async fn lock_tokens(&self, page: Page) -> Option<OwnedMutexGuard<()>> {
+        let Visit { device, action, .. } = self.trace.visit;
+        let replaces_tokens = matches!(
+            page,
+            Page::Of(Action::SignIn | Action::Renew | Action::SignOutOthers | Action::Refresh)
+        );
+        if !device.has_tokens() || !replaces_tokens || action == Action::Refresh {
+            return None;
+        }
+
+        let lock = Arc::clone(&self.site.credentials(device).lock);
+        Some(lock.lock_owned().await)
+    }
+
+    /// Sends one request with the credentials that the device has now, and takes its response in.
+    async fn send(&mut self, page: Page) -> Checked<Outcome> {
+        let site = self.site;
+        let visit = self.trace.visit;
+        let sent = site.now();
+        let body = Arc::new(Mutex::new(Body::default()));
+
+        let request = self.request(page, Arc::clone(&body));
+        let server = site.server(visit.server + self.requests);
+        self.requests += 1;
+        let response = server.app.send(request).await;
+
+        let body = std::mem::take(&mut *body.lock());
+        let json = match &body.tokens {
+            Some(tokens) => serde_json::to_value(tokens).unwrap(),
+            None => serde_json::from_str(&response.body).unwrap_or_default(),
+        };
+        let outcome = outcome(&response, &json);
+        if response.status != 503 || !self.trace.has_failed {
+            site.narrate(sent, visit, page, &outcome);
+        }
+        let is_expected = response.status < 500 || response.status == 503;
+        ensure!(is_expected, "a request gets a server error", response);
+
+        let trace = &mut self.trace;
+        trace.has_failed |= response.status == 503;
+        trace.longest_wait = trace.longest_wait.max(site.now() - sent);
+        trace.has_new_credentials |= has_new_credentials(&response, &json);
+        if visit.is_lost {
+            return Ok(Outcome::Lost);
+        }
+
+        trace.entries = body.entries;
+        site.credentials(visit.device)
+            .accept(&response, &json, site.now());
+        Ok(outcome)
+    }
+
+    fn request(&self, page: Page, body: Arc<Mutex<Body>>) -> Request {
+        let device = self.trace.visit.device;
+        let credentials = self.site.credentials(device);
+        let refresh_token = credentials.refresh_token.clone();
+
+        if page == Page::Of(Action::Refresh) {
+            return Request {
+                path: "/token",
+                body: format!("grant_type=refresh_token&refresh_token={refresh_token}"),
+                ..Request::default()
+            };
+        }
+
+        let context = Context {
+            device,
+            database: self.site.world.database.clone(),
+            has_users: self.site.world.setup.has(Feature::Users),
+            entry: self.trace.entry.clone(),
+            refresh_token,
+        };
+        let handler = Handler::new(Box::new(move |session, tokens| {
+            Box::pin(async move {
+                let answer = context.handle(page, session, tokens).await?;
+                *body.lock() = answer;
+                Ok(())
+            })
+        }));
+
+        let (path, header) = match page {
+            _ if !device.has_tokens() => ("/", credentials.cookie(self.site.now())),
+            Page::Of(Action::SignIn) => ("/", None),
+            _ => ("/api", Some(credentials.authorization())),
+        };
+        Request {
+            path,
+            is_get: matches!(
+                page,
+                Page::Of(Action::Read | Action::Poll | Action::ListDevices)
+            ),
+            headers: Vec::from_iter(header),
+            handler,
+            ..Request::default()
+        }
+    }
+}
+
+impl Credentials {
+    fn cookie(&self, now: Duration) -> Option<(&'static str, String)> {
+        let pairs: Vec<_> = self
+            .cookies
+            .iter()
+            .filter(|(_, (_, expiry))| now < *expiry)
+            .map(|(name, (value, _))| format!("{name}={value}"))
+            .collect();
+        (!pairs.is_empty()).then(|| ("cookie", pairs.join("; ")))
+    }
+
+    fn authorization(&self) -> (&'static str, String) {
+        ("authorization", format!("Bearer {}", self.access_token))
+    }
+
+    fn accept(&mut self, response: &Response, json: &Value, now: Duration) {
+        for header in &response.set_cookies {
+            let mut parts = header.split("; ");
+            let (name, value) = parts.next().unwrap().split_once('=').unwrap();
+            let expiry = match parts.find_map(|part| part.strip_prefix("Max-Age=")) {
+                Some(seconds) => now + Duration::from_secs(seconds.parse().unwrap()),
+                None => Duration::MAX,
+            };
+            self.cookies
+                .insert(name.to_owned(), (value.to_owned(), expiry));
+        }
+
+        if let Some(access_token) = json["access_token"].as_str() {
+            self.access_token = access_token.to_owned();
+            self.refresh_token = json["refresh_token"].as_str().unwrap().to_owned();
+        }
+    }
+}
+
+fn outcome(response: &Response, json: &Value) -> Outcome {
+    if response.status < 300 {
+        return Outcome::Done;
+    }
+
+    let kind = json["type"].as_str().or(json["error"].as_str());
+    let name = kind.and_then(|kind| kind.rsplit(':').next());
+    Outcome::Refused(response.status, name.unwrap_or_default().to_owned())
+}
+
+fn has_new_credentials(response: &Response, json: &Value) -> bool {
+    let is_new_cookie = |header: &String| {
+        let (name, rest) = header.split_once('=').unwrap();
+        name == SESSION_COOKIE && !rest.starts_with(';')
+    };
+    json["access_token"].is_string() || response.set_cookies.iter().any(is_new_cookie)
+}

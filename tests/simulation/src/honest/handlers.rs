@@ -1,0 +1,175 @@
+//! The application's handlers, as people write them.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use session_core::{SessionError, SessionHandle, SignIn};
+use session_http::Rejection;
+use session_token::{TokenResponse, Tokens};
+use tokio::time::sleep;
+
+use super::{Action, Device};
+use crate::moves::{Edit, Factor};
+use crate::world::{Database, Row};
+
+const HASHING: Duration = Duration::from_millis(200);
+const MAILING: Duration = Duration::from_millis(500);
+
+/// A request to the application.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Page {
+    /// The page of an action; the last one, if it has two.
+    Of(Action),
+    /// The first of `SignInWithCode`.
+    Password,
+    /// The first of `SignOutAndIn`.
+    SignOut,
+}
+
+/// The body of a response.
+#[derive(Default)]
+pub(super) struct Body {
+    pub(super) entries: Vec<String>,
+    pub(super) tokens: Option<TokenResponse>,
+}
+
+/// Everything that a handler gets besides its session.
+pub(super) struct Context {
+    pub(super) device: Device,
+    pub(super) database: Database,
+    pub(super) has_users: bool,
+    /// The name of the entry that a write adds.
+    pub(super) entry: String,
+    pub(super) refresh_token: String,
+}
+
+impl Context {
+    pub(super) async fn handle(
+        self,
+        page: Page,
+        session: SessionHandle,
+        tokens: Tokens,
+    ) -> Result<Body, Rejection> {
+        let mut body = Body::default();
+        match page {
+            Page::Of(action @ (Action::Read | Action::Poll)) => {
+                if action == Action::Poll {
+                    session.leave_idle();
+                }
+                self.signed_in(&session).await?;
+                body.entries = session.names().await?;
+            }
+            Page::Of(action @ (Action::SignIn | Action::Renew | Action::SignOutOthers))
+                if self.device.has_tokens() =>
+            {
+                body.tokens = Some(Box::pin(self.new_tokens(action, &session, &tokens)).await?);
+            }
+            Page::Of(action) => Box::pin(self.form(action, &session)).await?,
+            Page::Password => {
+                let row = self.verify_password().await;
+                let sign_in = session.sign_in_as(&row);
+                Box::pin(sign_in.require_second_factor("/")).await?;
+            }
+            Page::SignOut => session.sign_out().await?,
+        }
+        Ok(body)
+    }
+
+    async fn form(&self, action: Action, session: &SessionHandle) -> Result<(), SessionError> {
+        let user = self.device.user();
+        match action {
+            Action::Write => {
+                self.signed_in(session).await?;
+                session.insert(self.entry.as_str(), &true).await
+            }
+            Action::ListDevices => session.devices().await.map(drop),
+            Action::SignIn | Action::SignOutAndIn => {
+                let row = self.verify_password().await;
+                self.sign_in(session, row).await
+            }
+            Action::SignInAgain => {
+                session.subject().await?;
+                let row = self.verify_password().await;
+                self.sign_in(session, row).await
+            }
+            Action::SignInWithCode => {
+                let tried = session.try_second_factor::<Row>().await?;
+                tried.finish(Factor::Otp.name()).await.map(drop)
+            }
+            Action::SwitchTeam => {
+                let row = self.signed_in(session).await?;
+                self.sign_in(session, row).await
+            }
+            Action::Renew => session.renew().await,
+            Action::Confirm => {
+                let row: Row = session.user_to_confirm().await?;
+                sleep(HASHING).await;
+                session.confirm(&row, Factor::Password.name()).await
+            }
+            Action::SignOutOthers => session.sign_out_others().await.map(drop),
+            Action::SignOutEverywhereAndIn => {
+                let row = self.signed_in(session).await?;
+                sleep(HASHING).await;
+                session.sessions().sign_out(user).await?;
+                self.sign_in(session, row).await
+            }
+            Action::ChangePassword => {
+                self.signed_in(session).await?;
+                sleep(HASHING).await;
+                let save = async { Ok::<_, Infallible>(self.database.edit(user, Edit::Password)) };
+                session.change_password(save).await
+            }
+            Action::SavePasswordAndSignIn => {
+                self.signed_in(session).await?;
+                sleep(HASHING).await;
+                let row = self.database.edit(user, Edit::Password);
+                sleep(MAILING).await;
+                self.sign_in(session, row).await
+            }
+            Action::Read | Action::Poll | Action::Refresh => unreachable!("{action:?} is no form"),
+        }
+    }
+
+    async fn new_tokens(
+        &self,
+        action: Action,
+        session: &SessionHandle,
+        tokens: &Tokens,
+    ) -> Result<TokenResponse, Rejection> {
+        Ok(match action {
+            Action::Renew => tokens.renew(session, &self.refresh_token).await?,
+            Action::SignOutOthers => tokens.sign_out_others(session, &self.refresh_token).await?,
+            _ => {
+                let session = tokens.new_session();
+                self.sign_in(&session, self.verify_password().await).await?;
+                tokens.issue(&session).await?
+            }
+        })
+    }
+
+    /// The row of the user who is signed in.
+    async fn signed_in(&self, session: &SessionHandle) -> Result<Row, SessionError> {
+        let row = if self.has_users {
+            session.user().await?
+        } else {
+            let subject = session.subject().await?;
+            subject.map(|_| self.database.row(self.device.user()))
+        };
+        row.ok_or(SessionError::NotSignedIn)
+    }
+
+    async fn verify_password(&self) -> Row {
+        let row = self.database.row(self.device.user());
+        sleep(HASHING).await;
+        row
+    }
+
+    async fn sign_in(&self, session: &SessionHandle, row: Row) -> Result<(), SessionError> {
+        if self.has_users {
+            return session.sign_in_as(&row).await;
+        }
+
+        let ticket = session.sessions().begin_sign_in(row.user).await?;
+        Box::pin(session.sign_in(SignIn::new(ticket))).await
+    }
+}
