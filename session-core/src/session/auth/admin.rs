@@ -155,7 +155,7 @@ impl Sessions {
         // If a handler ends its own session this way, its request is signed out as well.
         let own = self.own_session().await;
         let ended = self.revoke(subject, except).await?;
-        own.leave_if_among(&ended);
+        own.leave_if_of(subject, except);
         Ok(ended)
     }
 

@@ -52,7 +52,7 @@ impl Stamp {
     }
 
     /// Returns the digest that a session is bound to.
-    fn digest_of(record: &Record) -> Option<Digest> {
+    pub(super) fn digest_of(record: &Record) -> Option<Digest> {
         reserved::read::<Self>(record, STAMP).map(|stamp| stamp.digest)
     }
 

@@ -16,6 +16,7 @@ pub(super) mod one_time_link;
 pub(super) mod second_factor;
 
 pub(super) mod admin;
+pub(super) mod admit;
 pub(super) mod by_token;
 pub(super) mod confirm;
 pub(super) mod csrf;

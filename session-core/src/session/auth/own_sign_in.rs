@@ -1,28 +1,74 @@
 //! Signing in as the user who is already signed in, as a switch of teams does.
 //!
 //! Such a handler may have no proof but the request's own session, and takes its ticket after it
-//! has loaded that. The ticket misses a sign-out in between, so the session is checked again once
-//! the new one exists. Any later sign-out of the user finds the new session.
+//! has loaded that. The ticket misses a sign-out in between, so the session is checked again: before
+//! the store admits the new one, and once more after that. Any later sign-out of the user finds the
+//! new session.
+//!
+//! A tombstone does not say why its session has ended. So the check is left out for a handler that
+//! has changed the password itself: any other request then ends the session for its stamp.
 
+use super::current_user::Stamp;
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::verdict::Status;
+use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
 use crate::session::stored::retry;
+use crate::session::users::{Digest, User};
+use crate::store::Record;
 use crate::time::Timestamp;
+
+/// The request's own session, as far as a sign-in depends on it.
+pub(super) struct Own {
+    pub(super) live: Live,
+    /// The stamp of the row that signs in, if the request was let in with another one.
+    new_stamp: Option<Digest>,
+}
 
 impl SessionHandle {
     /// Returns the session with which this request was let in as `user`, even if others have ended
     /// it since. `None` if it is not loaded yet, because then no handler has relied on it.
-    pub(super) fn session_as(&self, user: &str) -> Option<Live> {
-        let own = self.state(|state| match (&state.status, state.orphaned.clone()) {
-            (Status::Ended, Some((id, record))) => Some(Live::without_cookie(id, record)),
-            _ => state.live().cloned(),
+    pub(super) fn session_as(&self, user: &str) -> Option<Own> {
+        let live = self.admitted_session()?;
+        (live.subject() == Some(user)).then_some(Own {
+            live,
+            new_stamp: None,
+        })
+    }
+
+    /// Like [`session_as`](Self::session_as), for a row that the handler has verified.
+    pub(super) fn session_as_row(&self, row: &User) -> Option<Own> {
+        let own = self.session_as(row.id.as_str())?;
+        let has_changed = self.state(|state| match state.users.by_id.get(row.id.as_str()) {
+            Some(Ok(Some(known))) => known.digest != row.digest,
+            _ => false,
         });
-        own.filter(|own| own.subject() == Some(user))
+
+        let new_stamp = has_changed.then(|| row.digest.clone());
+        Some(Own { new_stamp, ..own })
+    }
+
+    /// Returns whether the handler seems to have changed the user's stamp itself. It has not if a
+    /// session has taken the new stamp by `change_password`, which also signs the others out.
+    pub(super) async fn has_changed_stamp(&self, own: &Own, user: &Subject) -> bool {
+        let Some(stamp) = &own.new_stamp else {
+            return false;
+        };
+
+        // A session that has signed in with the new stamp is younger than this request, and has
+        // never revoked its credentials.
+        let sessions = self.sessions();
+        let arrived_at = sessions.estimated_time_of(self.inner.arrival);
+        let has_taken_stamp = |record: &Record| {
+            Stamp::digest_of(record).as_ref() == Some(stamp)
+                && (record.created_at() <= arrived_at || Generation::of(record) > Generation::FIRST)
+        };
+
+        let listed = sessions.store().sessions_of(user).await;
+        listed.is_ok_and(|listed| !listed.iter().any(|(_, record)| has_taken_stamp(record)))
     }
 
     /// Refuses a sign-in if `own` was signed out or its credential revoked. `new` is the session

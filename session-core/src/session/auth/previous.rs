@@ -59,12 +59,14 @@ impl SessionHandle {
     }
 
     /// Checks the previous session again, now that the new one exists. Its entries may have changed
-    /// in the meantime. If it was signed out, none of its entries are kept.
+    /// in the meantime. If it was signed out, none of its entries are kept. That cannot be told if
+    /// the handler `has_changed_stamp`, which ends the session, too.
     pub(super) async fn with_current_entries(
         &self,
         sign_in: &SignIn,
         before: &Previous,
         live: &Live,
+        has_changed_stamp: bool,
     ) -> Result<Record, SessionError> {
         let Some(source) = &before.source else {
             return Ok(live.record.clone());
@@ -88,6 +90,7 @@ impl SessionHandle {
                 return Ok(live.record.clone());
             }
             Ok(LoadOutcome::Live(present)) => Some(present),
+            _ if has_changed_stamp => return Ok(live.record.clone()),
             // It was signed out, or may have been: only the request's own edits are kept.
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) | Err(_) => None,
         };

@@ -2,7 +2,7 @@
 //!
 //! A sign-in takes a *ticket* from the store, which becomes void if the user is signed out
 //! everywhere. It then checks the user (`check_signing_in`), has the store create the session
-//! (`admit`), and deals with the request's previous session (see `previous` and
+//! (see `admit`), and deals with the request's previous session (see `previous` and
 //! `own_sign_in`).
 //!
 //! A *digest* covers a user's id and their *stamp*, a value that changes with their password. The
@@ -10,26 +10,17 @@
 
 use futures_util::future::{BoxFuture, join};
 
-use super::current_user::Stamp;
-use super::previous::Previous;
+use super::admit::Admitted;
+use super::own_sign_in::Own;
 use super::sign_in_options::{Options, SignIn};
 use crate::id::SessionId;
-use crate::limits::LimitPolicy;
-use crate::name::{EntryName, Subject};
+use crate::name::Subject;
 use crate::session::error::SessionError;
-use crate::session::observe::advice;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
-use crate::session::stored::gate::{Credential, Validity};
 use crate::session::stored::live::Live;
-use crate::session::stored::read::Loaded;
-use crate::session::stored::reserved::{self, AUTHENTICATED, DEFAULTS, FACTORS, PROVIDER, STAMP};
-use crate::session::stored::retry::{self, Attempts};
+use crate::session::stored::{reserved, retry};
 use crate::session::users::{Digest, User};
-use crate::store::record::{NewRecord, Record};
-use crate::store::{Applied, Change, ErrorKind, Freshness, SignInOutcome, StoreError};
-use crate::token::{SessionSecret, SessionToken};
-use crate::value::JsonText;
 
 /// A user whose credentials the application has verified: see [`SessionHandle::sign_in_as`].
 #[derive(Clone, Debug)]
@@ -75,7 +66,7 @@ impl IntoFuture for SignIn<Verified> {
             let own = user
                 .as_ref()
                 .ok()
-                .and_then(|user| session.session_as(&user.id));
+                .and_then(|user| session.session_as_row(user));
 
             let (session, sign_in) = self.with_ticket().await?;
             session.sign_in_after_load(sign_in, own).await
@@ -165,7 +156,7 @@ impl SessionHandle {
     async fn sign_in_after_load(
         &self,
         mut sign_in: SignIn,
-        mut own: Option<Live>,
+        mut own: Option<Own>,
     ) -> Result<(), SessionError> {
         let subject = sign_in.proof.subject().clone();
         sign_in.options.digest = self.check_signing_in(&sign_in).await?;
@@ -255,34 +246,39 @@ impl SessionHandle {
     }
 
     /// Creates the new session and makes it the request's. Runs inside `run_uncancellable`.
-    async fn sign_in_now(
-        &self,
-        sign_in: SignIn,
-        mut own: Option<Live>,
-    ) -> Result<(), SessionError> {
+    async fn sign_in_now(&self, sign_in: SignIn, own: Option<Own>) -> Result<(), SessionError> {
         self.require_uncommitted()?;
         let sessions = self.sessions();
         let logouts = self.register_with_provider(&sign_in).await?;
         self.require_still_pending(&sign_in).await?;
 
-        // A web view is checked first, because the limit may evict its parent for this sign-in.
         let user = sign_in.proof.subject();
-        let child = own.take_if(|own| own.link.is_some());
-        self.require_unrevoked(child.as_ref(), user, None).await?;
+        let has_changed_stamp = match &own {
+            Some(own) => self.has_changed_stamp(own, user).await,
+            None => false,
+        };
+        let own = own.map(|own| own.live).filter(|_| !has_changed_stamp);
+        self.require_unrevoked(own.as_ref(), user, None).await?;
 
         let mut before = self.before(&sign_in);
         let admitted = self.admit_with_fallbacks(&sign_in, &mut before).await;
-        let (token, record) = admitted.inspect_err(|_| {
+        let Admitted {
+            token,
+            record,
+            has_evicted,
+        } = admitted.inspect_err(|_| {
             // The request goes on with its previous session, and gets its edits back.
             self.state(|state| {
                 state.pending = before.pending.clone().followed_by(&state.pending);
             });
         })?;
 
-        // The previous session, or the provider's, may have ended in the meantime.
+        // The previous session, or the provider's, may have ended in the meantime. But a sign-in
+        // that has taken another session's place must keep it, or neither would be signed in.
+        let own = own.filter(|_| !has_evicted);
         let live = Live::of_cookie(token.id, &token.secret, record);
         let (kept, unrevoked) = join(
-            self.with_current_entries(&sign_in, &before, &live),
+            self.with_current_entries(&sign_in, &before, &live, has_changed_stamp),
             self.require_unrevoked(own.as_ref(), user, Some(live.id)),
         )
         .await;
@@ -337,155 +333,5 @@ impl SessionHandle {
             .index(names, ticket.subject(), timeouts.absolute())
             .await?;
         Ok(logouts)
-    }
-
-    /// Like [`admit`](Self::admit), but tries again after removing what is in the way: stale
-    /// sessions at the limit, or entries that do not fit.
-    async fn admit_with_fallbacks(
-        &self,
-        sign_in: &SignIn,
-        before: &mut Previous,
-    ) -> Result<(SessionToken, Record), SessionError> {
-        let mut admitted = self.admit(sign_in, before).await;
-
-        if matches!(admitted, Err(SessionError::LimitReached)) && self.end_stale(sign_in).await {
-            admitted = self.admit(sign_in, before).await;
-        }
-
-        // Entries of the previous session, perhaps planted, must not prevent a sign-in.
-        if let Err(SessionError::Store(error)) = &admitted
-            && error.is_capacity_error()
-            && (before.source.is_some() || before.pending.has_edits())
-        {
-            before.source = None;
-            before.pending = Change::new();
-            admitted = self.admit(sign_in, before).await;
-        }
-        admitted
-    }
-
-    /// Asks the store to admit a new session. If the outcome of an attempt is unknown, the next one
-    /// uses a new id.
-    async fn admit(
-        &self,
-        sign_in: &SignIn,
-        before: &Previous,
-    ) -> Result<(SessionToken, Record), SessionError> {
-        let sessions = self.sessions();
-        let timeouts = sign_in.options.timeouts.unwrap_or(sessions.timeouts());
-        let limit = sign_in.options.limit.unwrap_or(sessions.shared.limit);
-        let refuses = limit.is_some_and(|limit| limit.policy == LimitPolicy::Refuse);
-        self.state(|state| state.has_refusing_limit = refuses);
-
-        let kept = before.entries(sign_in, before.source.as_ref().map(|live| &live.record));
-        let of_options = self.entries_of(&sign_in.options)?;
-
-        let store = sessions.store();
-        let subject = sign_in.proof.subject();
-        let shard = store.facts().sharding.shard_of(subject);
-
-        let mut ticket = sign_in.proof.clone();
-        let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
-        let mut attempts = Attempts::new(store.facts());
-        loop {
-            // New in each attempt: an earlier one whose reply was lost may have taken the id.
-            let token = SessionToken {
-                id: SessionId::generate(shard),
-                secret: SessionSecret::generate(),
-            };
-            let record = NewRecord::new(token.secret.hash(), timeouts)
-                .with_entries(kept.iter().cloned())
-                .with_entries(reserved::of_sign_in(
-                    subject,
-                    &token.secret,
-                    &self.opened().presented,
-                    &sign_in.options.labels,
-                    sign_in.options.is_remembered,
-                )?)
-                .with_entries(of_options.iter().cloned())
-                .with_predecessor(before.replaces);
-
-            match attempts
-                .call(store.sign_in(&ticket, token.id, &record, limit))
-                .await
-            {
-                Ok(SignInOutcome::Admitted { record, ended }) => {
-                    sessions.report_ends(EndCause::Limit, &ended, subject);
-                    return Ok((token, record));
-                }
-                Ok(SignInOutcome::Revoked) => return Err(SessionError::Revoked),
-                Ok(SignInOutcome::LimitReached) => return Err(SessionError::LimitReached),
-                // The id is taken, so try another.
-                Ok(SignInOutcome::Exists) => {}
-                // If this attempt created a session, the next attempt ends it.
-                Err(error) if error.applied() == Applied::Unknown => {
-                    ticket = ticket.next_attempt();
-                    failure = error;
-                }
-                Err(error) => return Err(error.into()),
-            }
-
-            if !attempts.again() {
-                return Err(failure.into());
-            }
-        }
-    }
-
-    /// The reserved entries that only some sign-ins have.
-    fn entries_of(&self, options: &Options) -> Result<Vec<(EntryName, JsonText)>, SessionError> {
-        let sessions = self.sessions();
-        let mut entries = Vec::new();
-
-        if let Some(names) = &options.provider {
-            entries.push(reserved::entry(PROVIDER, names)?);
-
-            // A second factor makes the sign-in recent in any case.
-            if options.authenticated_at.is_none() && !options.is_pending {
-                advice::auth_time_is_missing();
-            }
-        }
-
-        if options.timeouts.is_none() {
-            let defaults = sessions.defaults(&self.opened().presented);
-            entries.push(reserved::entry(DEFAULTS, &defaults)?);
-        }
-        if let Some(digest) = &options.digest {
-            entries.push(reserved::entry(STAMP, &Stamp::new(digest.clone()))?);
-        }
-        if let Some(at) = &options.authenticated_at {
-            entries.push(reserved::entry(AUTHENTICATED, at)?);
-        }
-        if !options.factors.is_empty() {
-            let factors = options.factors_at(sessions.now());
-            entries.push(reserved::entry(FACTORS, &factors)?);
-        }
-        Ok(entries)
-    }
-
-    /// Ends the user's sessions that the store counts towards the limit although nobody can use
-    /// them: their timeouts were shortened, or their stamp is outdated. Returns whether there were
-    /// any.
-    async fn end_stale(&self, sign_in: &SignIn) -> bool {
-        let sessions = self.sessions();
-        let user = sign_in.proof.subject();
-        let request = Some(&self.opened().presented);
-
-        let mut has_ended_any = false;
-        for (id, record) in sessions.store().sessions_of(user).await.unwrap_or_default() {
-            let is_outdated = |digest| Stamp::is_outdated(&record, digest, sessions.now());
-            let validity = sessions.check(id, record.clone(), Credential::Any, request);
-
-            if let Validity::TimedOut(_) = validity {
-                // A load ends it, unless it has been used since.
-                let loaded = sessions.load_usable(id, Freshness::Source, Credential::Any, request);
-                has_ended_any |= matches!(loaded.await, Ok(Loaded::Gone(_)));
-            } else if sign_in.options.digest.as_ref().is_some_and(is_outdated) {
-                let ended = sessions
-                    .end(id, EndCause::StampChanged, Some(&record))
-                    .await;
-                has_ended_any |= ended.is_ok();
-            }
-        }
-        has_ended_any
     }
 }

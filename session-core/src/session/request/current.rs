@@ -8,6 +8,7 @@ use std::sync::Weak;
 use super::handle::SessionHandle;
 use super::lazy::Lazy;
 use crate::id::SessionId;
+use crate::name::Subject;
 use crate::session::sessions::Sessions;
 use crate::session::stored::live::Live;
 
@@ -22,8 +23,8 @@ tokio::task_local! {
 pub(crate) struct OwnSession(Option<(SessionHandle, Live)>);
 
 impl Sessions {
-    /// Loads the current request's session. Call this before ending sessions, and `leave_if_among`
-    /// afterwards.
+    /// Loads the current request's session. Call this before ending sessions, and one of the
+    /// methods of [`OwnSession`] afterwards.
     pub(crate) async fn own_session(&self) -> OwnSession {
         // A `Sessions` that came from a request knows that request. Any other uses the request
         // whose handler is running.
@@ -38,7 +39,7 @@ impl Sessions {
         let session = SessionHandle { inner };
         // If the session cannot be loaded, the sign-out goes ahead all the same.
         self.best_effort(session.peek()).await;
-        OwnSession(session.live().map(|live| (session, live)))
+        OwnSession(session.admitted_session().map(|live| (session, live)))
     }
 }
 
@@ -46,17 +47,28 @@ impl OwnSession {
     /// Signs the request out if `ended` has its session, or the parent session that stands for it
     /// in the list of devices.
     pub(crate) fn leave_if_among(self, ended: &[SessionId]) {
-        let Some((session, live)) = self.0 else {
+        self.leave_if(|live| ended.contains(&live.id) || ended.contains(&live.device_id()));
+    }
+
+    /// Signs the request out if all sessions of its owner but `except` have been ended, whoever
+    /// got to this one first. The owner of an impersonation is the impersonator.
+    pub(crate) fn leave_if_of(self, user: &Subject, except: Option<SessionId>) {
+        self.leave_if(|live| {
+            let owner = live.actor().map(Subject::as_str).or(live.subject());
+            owner == Some(user.as_str()) && except != Some(live.device_id())
+        });
+    }
+
+    fn leave_if(self, has_ended: impl FnOnce(&Live) -> bool) {
+        let Some((session, live)) = self.0.filter(|(_, live)| has_ended(live)) else {
             return;
         };
 
-        if ended.contains(&live.id) || ended.contains(&live.device_id()) {
-            session.state(|state| {
-                // Leave the request alone if its commit has begun, or it has another session.
-                if !state.committed && state.live().is_none_or(|now| now.id == live.id) {
-                    state.mark_signed_out();
-                }
-            });
-        }
+        session.state(|state| {
+            // Leave the request alone if its commit has begun, or it has another session.
+            if !state.committed && state.live().is_none_or(|now| now.id == live.id) {
+                state.mark_signed_out();
+            }
+        });
     }
 }

@@ -17,6 +17,14 @@ impl SessionHandle {
         self.state(|state| state.live().cloned())
     }
 
+    /// Returns the session with which this request was let in, even if others have ended it since.
+    pub(crate) fn admitted_session(&self) -> Option<Live> {
+        self.state(|state| match (&state.status, state.orphaned.clone()) {
+            (Status::Ended, Some((id, record))) => Some(Live::without_cookie(id, record)),
+            _ => state.live().cloned(),
+        })
+    }
+
     /// Like [`live`](Self::live), but fails if others have ended the session during the request.
     pub(crate) fn live_unless_ended(&self) -> Result<Option<Live>, SessionError> {
         self.state(|state| match state.status {
