@@ -298,6 +298,25 @@ impl SessionsBuilder {
         self
     }
 
+    /// Chooses whether a response waits for writes that it does not depend on, such as the time of
+    /// last use.
+    ///
+    /// By default they go on in the background with Redis, PostgreSQL and MySQL, unless the variable
+    /// `AWS_LAMBDA_FUNCTION_NAME` or `K_SERVICE` is set. Pass `false` on any other host that freezes
+    /// the process after a response, and `true` on a Knative service that keeps running.
+    ///
+    /// ```
+    /// # use session_core::Sessions;
+    /// # let store = store_memory::MemoryStore::new();
+    /// let sessions = Sessions::builder(store).background_writes(false).build();
+    /// ```
+    #[must_use]
+    #[doc(alias = "serverless", alias = "lambda")]
+    pub fn background_writes(mut self, is_on: bool) -> Self {
+        self.shared.deferred.is_chosen = Some(is_on);
+        self
+    }
+
     /// Defers bookkeeping on any store and with any clock, and hands it to `executor`, which may
     /// run, hold or drop it. For this project's tests.
     #[doc(hidden)]
@@ -307,7 +326,7 @@ impl SessionsBuilder {
         executor: impl Fn(BoxFuture<'static, ()>) + Send + Sync + 'static,
     ) -> Self {
         self.shared.deferred.executor = Some(Box::new(executor));
-        self
+        self.background_writes(true)
     }
 
     /// Adds an observer of [events](crate::Event).

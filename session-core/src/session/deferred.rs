@@ -1,7 +1,7 @@
-//! Work that goes on beside a response, which does not depend on it.
+//! Work that goes on in the background, because the response does not depend on it.
 //!
 //! Such work may be lost: a process can stop or be frozen right after any response. So it must be
-//! something that the session's next request repeats. `request/bookkeeping.rs` decides what is.
+//! something that the session's next request makes up for.
 
 use std::collections::HashSet;
 use std::env::var_os;
@@ -13,6 +13,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tracing::Instrument as _;
 
+use super::sessions::Sessions;
 use crate::id::SessionId;
 use crate::store::runtime::Spawner;
 
@@ -26,51 +27,66 @@ const FREEZING_HOSTS: [&str; 2] = ["AWS_LAMBDA_FUNCTION_NAME", "K_SERVICE"];
 /// Runs deferred work in place of tokio.
 pub(crate) type Executor = Box<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;
 
-/// The deferred work of an application, at most one task for each session.
+/// The purpose of a task. Requests that have the same to record share one.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Task {
+    /// The use of a session with the secret of this hash: see `request/bookkeeping.rs`. A task for
+    /// an earlier secret may be refused.
+    Use(SessionId, [u8; 32]),
+}
+
+/// The deferred work of an application.
 pub(crate) struct Deferred {
-    /// Set if requests wait for all their work.
+    /// The application's choice, which overrides the default.
+    pub(crate) is_chosen: Option<bool>,
+    /// Set if requests wait for all their work by default.
     pub(crate) is_off: bool,
-    sessions: Arc<Mutex<HashSet<SessionId>>>,
+    tasks: Arc<Mutex<HashSet<Task>>>,
     spawner: Spawner,
     pub(crate) executor: Option<Executor>,
 }
 
-/// The place of a session among those that have a task. It is freed however the task ends.
+/// The place of a task among those that run. It is freed however the task ends.
 struct Permit {
-    sessions: Arc<Mutex<HashSet<SessionId>>>,
-    id: SessionId,
+    tasks: Arc<Mutex<HashSet<Task>>>,
+    task: Task,
+}
+
+impl Sessions {
+    /// Returns whether work is deferred. On a store without a server, there is nothing to gain.
+    pub(crate) fn defers_work(&self) -> bool {
+        let deferred = &self.shared.deferred;
+        let by_default = || !deferred.is_off && self.shared.clock.follows(self.uninstrumented());
+        deferred.is_chosen.unwrap_or_else(by_default)
+    }
 }
 
 impl Deferred {
     pub(crate) fn new() -> Self {
         Self {
+            is_chosen: None,
             is_off: FREEZING_HOSTS
                 .into_iter()
                 .any(|name| var_os(name).is_some()),
-            sessions: Arc::default(),
+            tasks: Arc::default(),
             spawner: Spawner::default(),
             executor: None,
         }
     }
 
-    /// Returns whether work is deferred on a store. Without a server, there is nothing to gain.
-    pub(crate) fn is_enabled(&self, has_server: bool) -> bool {
-        has_server && !self.is_off || self.executor.is_some()
-    }
-
-    /// Starts `work` and returns, or waits for it if there are too many tasks. If the session has a
-    /// task already, `work` is dropped: the requests of one page all have the same to record.
-    pub(crate) async fn start(&self, id: SessionId, work: BoxFuture<'static, ()>) {
+    /// Starts `work` and returns, or waits for it if there are too many tasks. If the same task is
+    /// running already, `work` is dropped.
+    pub(crate) async fn start(&self, task: Task, work: BoxFuture<'static, ()>) {
         let permit = {
-            let mut sessions = self.sessions.lock();
-            if sessions.contains(&id) {
+            let mut tasks = self.tasks.lock();
+            if tasks.contains(&task) {
                 return;
             }
-            (sessions.len() < MAX_TASKS).then(|| {
-                sessions.insert(id);
+            (tasks.len() < MAX_TASKS).then(|| {
+                tasks.insert(task);
                 Permit {
-                    sessions: Arc::clone(&self.sessions),
-                    id,
+                    tasks: Arc::clone(&self.tasks),
+                    task,
                 }
             })
         };
@@ -88,14 +104,14 @@ impl Deferred {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        self.sessions.lock().remove(&self.id);
+        self.tasks.lock().remove(&self.task);
     }
 }
 
 impl fmt::Debug for Deferred {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Deferred")
-            .field("tasks", &self.sessions.lock().len())
+            .field("tasks", &self.tasks.lock().len())
             .finish_non_exhaustive()
     }
 }

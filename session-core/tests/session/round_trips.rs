@@ -113,6 +113,9 @@ async fn only_with_a_server_and_the_real_clock_does_the_first_page_wait_for_just
         (on_server(), if is_on_lambda { 4 } else { 1 }),
         (on_server().wall_clock(ManualClock::default()), 4),
         (Sessions::builder(distant()), 4),
+        (on_server().background_writes(false), 4),
+        (on_server().background_writes(true), 1),
+        (Sessions::builder(distant()).background_writes(true), 1),
     ] {
         let server = builder.users(Db::default()).build();
         let mut jar = Jar::default();

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 
 use super::handle::SessionHandle;
+use crate::session::deferred::Task;
 use crate::session::error::SessionError;
 use crate::session::stored::live::Live;
 use crate::store::Change;
@@ -25,8 +26,7 @@ impl SessionHandle {
     /// Returns whether the request has bookkeeping, and all of it may go on beside the response.
     pub(super) fn may_defer(&self, live: &Live) -> bool {
         let sessions = self.sessions();
-        let has_server = sessions.shared.clock.follows(sessions.uninstrumented());
-        if !sessions.shared.deferred.is_enabled(has_server) || !self.was_used() {
+        if !sessions.defers_work() || !self.was_used() {
             return false;
         }
 
@@ -35,10 +35,12 @@ impl SessionHandle {
         let promotes = live.unrecorded_presentation().is_some();
         let is_first_use = promotes || live.predecessor_to_end().is_some();
 
-        // The promotion of a later secret ends the earlier ones, and so must not be lost.
-        let must_wait = promotes && live.record.slots().count() > 1
-            || is_first_use && now >= live.record.created_at() + FIRST_USE
-            || touches && !self.may_lose_touch(live, now);
+        // Losing these would leave a replaced cookie valid, or cost the user their session.
+        let ends_earlier_cookies = promotes && live.record.slots().count() > 1;
+        let risks_eviction = is_first_use && now >= live.record.created_at() + FIRST_USE;
+        let risks_timeout = touches && !self.may_lose_touch(live, now);
+
+        let must_wait = ends_earlier_cookies || risks_eviction || risks_timeout;
         (touches || is_first_use) && !must_wait
     }
 
@@ -71,8 +73,9 @@ impl SessionHandle {
             session.sessions().notify_at_home(recording).await;
         };
 
+        let task = Task::Use(live.id, *live.secret.as_bytes());
         let deferred = &self.sessions().shared.deferred;
-        deferred.start(live.id, work.boxed()).await;
+        deferred.start(task, work.boxed()).await;
     }
 
     /// Does all bookkeeping that is due. It renews nothing, so it needs no response.

@@ -131,26 +131,34 @@ impl SessionHandle {
             return write.await;
         };
 
-        let sessions = self.sessions();
-        let (written, loaded) = join(write, sessions.load_unchecked(id)).await;
+        let (written, predecessor) = join(write, self.sessions().load_unchecked(id)).await;
         let written = written?;
 
-        if let (Ok(live), Ok(loaded)) = (self.loaded(), loaded)
-            && live.record.was_presented()
-            && live.record.predecessor().is_some()
-        {
-            let has_ended = match loaded {
-                LoadOutcome::Live(record) => sessions
-                    .end_chain(id, &record, EndCause::Replaced)
-                    .await
-                    .is_ok(),
-                LoadOutcome::Ended(_) | LoadOutcome::Absent => true,
-            };
-            if has_ended {
-                let _ = self.apply(&live, Change::new().settle_predecessor()).await;
-            }
+        // The response does not depend on this, and the next request repeats it.
+        if let Ok(predecessor) = predecessor {
+            let _ = self.settle_predecessor(id, predecessor).await;
         }
         Ok(written)
+    }
+
+    /// Ends the predecessor if the store has recorded the new cookie, and removes the link to it.
+    async fn settle_predecessor(
+        &self,
+        id: SessionId,
+        predecessor: LoadOutcome,
+    ) -> Result<(), SessionError> {
+        let live = self.loaded()?;
+        if !live.record.was_presented() || live.record.predecessor().is_none() {
+            return Ok(());
+        }
+
+        if let LoadOutcome::Live(record) = predecessor {
+            let sessions = self.sessions();
+            sessions.end_chain(id, &record, EndCause::Replaced).await?;
+        }
+        self.apply(&live, Change::new().settle_predecessor())
+            .await?;
+        Ok(())
     }
 
     /// Records the end of the session `id` if `error` reports it.
