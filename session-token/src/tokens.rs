@@ -184,7 +184,7 @@ impl Tokens {
             .map_err(refused)?;
 
         let next = session
-            .rotate(token.number, self.shared.repeats)
+            .exchange_number(token.number, self.shared.repeats)
             .await
             .map_err(refused)?;
 
@@ -192,10 +192,14 @@ impl Tokens {
         session.commit(HandlerOutcome::Answered).await;
 
         let generation = session.generation().await.map_err(refused)?;
-        match self.response(&session, generation, Some(next)).await {
+        let response = match self.response(&session, generation, Some(next)).await {
             Err(TokenError::Session(error)) => Err(refused(error)),
             response => response,
-        }
+        }?;
+
+        // This comes last, so that the token works again after any error, however much later.
+        session.start_window(token.number).await;
+        Ok(response)
     }
 
     /// Returns a code with which the client can open a signed-in web view, once and within a

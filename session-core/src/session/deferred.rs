@@ -33,6 +33,8 @@ pub(crate) enum Task {
     /// The use of a session with the secret of this hash: see `request/bookkeeping.rs`. A task for
     /// an earlier secret may be refused.
     Use(SessionId, [u8; 32]),
+    /// The response to the refresh token of this number: see `linked/rotation.rs`.
+    Answer(SessionId, u32),
 }
 
 /// The deferred work of an application.

@@ -4,7 +4,8 @@ use super::{Change, Record};
 
 /// The entries that revoking credentials, refreshing tokens and changing a password write. They are
 /// few and small, so they cannot take a session far beyond a bound.
-const ALWAYS_FIT: [&str; 8] = [
+const ALWAYS_FIT: [&str; 9] = [
+    "session:answered",
     "session:confirmed",
     "session:cookie",
     "session:generation",

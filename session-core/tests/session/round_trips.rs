@@ -147,15 +147,23 @@ fn on_lambda_the_first_page_waits_for_its_bookkeeping() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refresh_token_is_exchanged_with_a_load_and_a_write() {
-    let ((world, _), mut jar) = (World::with_users(), Jar::default());
-    let id = world.sign_in(&mut jar, "alice").await.id().await.unwrap();
-    let session = server(&world, Distant(None)).open(Presented::vouched(id.unwrap()));
     let repeats = Repeats {
         window: Duration::from_secs(30),
         forgive: false,
     };
-    let rotate = async |session: &SessionHandle| session.rotate(0, repeats).await;
-    assert_eq!(count(session, &mut jar, rotate).await, 2);
+
+    // The write that starts the window goes on in the background, unless that is turned off.
+    for (has_background, expected) in [(true, 2), (false, 3)] {
+        let (world, _) = World::with_users();
+        let mut jar = Jar::default();
+        let id = world.sign_in(&mut jar, "alice").await.id().await.unwrap();
+        let store = Intercept::new(world.store.inner.clone(), Distant(None));
+        let server = Sessions::builder(store).background_writes(has_background);
+
+        let session = server.build().open(Presented::vouched(id.unwrap()));
+        let rotate = async |session: &SessionHandle| session.rotate(0, repeats).await;
+        assert_eq!(count(session, &mut jar, rotate).await, expected);
+    }
 }
 
 /// A visitor's request after a write, on the server whose cache has taken that write.

@@ -4,15 +4,20 @@
 //! The high bits of a number hold its *generation*, which counts the session's revocations: see
 //! `stored/generation.rs`.
 
+use futures_util::FutureExt as _;
+
+use crate::session::deferred::Task;
 use crate::session::error::SessionError;
 use crate::session::observe::advice;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
 use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
-use crate::session::stored::refresh_token::{self, Earlier, Exchange, NumberCheck, Repeats};
-use crate::session::stored::reserved::{self, DEFAULTS, REFRESH, REFRESHED};
-use crate::session::stored::retry::back_off;
+use crate::session::stored::refresh_token::{
+    self, Answer, Earlier, Exchange, NumberCheck, Repeats,
+};
+use crate::session::stored::reserved::{self, ANSWERED, DEFAULTS, REFRESH, REFRESHED};
+use crate::session::stored::retry::{self, back_off};
 use crate::store::Change;
 
 /// The maximum number of attempts at an exchange while other requests change the session.
@@ -75,9 +80,52 @@ impl SessionHandle {
     /// store's failure, after which the same number can be presented again.
     #[doc(hidden)]
     pub async fn rotate(&self, number: u32, repeats: Repeats) -> Result<u32, SessionError> {
+        let next = self.exchange_number(number, repeats).await?;
+        self.start_window(number).await;
+        Ok(next)
+    }
+
+    /// The first half of [`rotate`](Self::rotate), for a caller that can still fail afterwards.
+    /// Until [`start_window`](Self::start_window), the number gives the same successor again.
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::rotate`].
+    #[doc(hidden)]
+    pub async fn exchange_number(
+        &self,
+        number: u32,
+        repeats: Repeats,
+    ) -> Result<u32, SessionError> {
         self.authenticate().await?;
-        self.run_uncancellable(move |session| session.rotate_now(number, repeats))
+        self.run_uncancellable(move |session| session.exchange_now(number, repeats))
             .await
+    }
+
+    /// Records that the successor of `number` is on its way to the client. If that is lost, the
+    /// number can be repeated until its successor is exchanged.
+    #[doc(hidden)]
+    pub async fn start_window(&self, number: u32) {
+        let is_unanswered = |live: &Live| Answer::of(&live.record) == Some(Answer(number, None));
+        let Some(live) = self.live().filter(is_unanswered) else {
+            return;
+        };
+
+        let sessions = self.sessions().clone();
+        let task = Task::Answer(live.id, number);
+        let answer = Answer(number, Some(sessions.now().as_millis()));
+        let work = async move {
+            if let Ok(change) = Change::new().set_reserved(ANSWERED, &answer) {
+                let _ = retry::apply(&sessions, live.id, &change, &live.record).await;
+            }
+        };
+
+        if self.sessions().defers_work() {
+            let deferred = &self.sessions().shared.deferred;
+            deferred.start(task, work.boxed()).await;
+        } else {
+            work.boxed().await;
+        }
     }
 
     /// Judges a number as [`rotate`](Self::rotate) does, but does not spend it. The session must
@@ -102,7 +150,7 @@ impl SessionHandle {
         .await
     }
 
-    async fn rotate_now(self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
+    async fn exchange_now(self, presented: u32, repeats: Repeats) -> Result<u32, SessionError> {
         let sessions = self.sessions();
         let (_, mut live) = self.signed_in_as_self()?;
         let mut is_from_source = false;
@@ -120,7 +168,8 @@ impl SessionHandle {
                 NumberCheck::Exchangeable(next, earlier) => {
                     // Guarded, so that of requests with the same number one exchanges it, and the
                     // others find its successor.
-                    let change = change_for(next, &earlier)?.guarded_by(live.record.revision());
+                    let change = change_for(next, &earlier, repeats)?;
+                    let change = change.guarded_by(live.record.revision());
                     match self.apply(&live, self.with_use(change, &live)).await {
                         Ok(_) => {
                             sessions.report_for_record(EventKind::Renewed, live.id, &live.record);
@@ -173,8 +222,15 @@ impl SessionHandle {
 }
 
 /// Returns the change that stores an exchange.
-fn change_for(exchange: Exchange, earlier: &Earlier) -> Result<Change, SessionError> {
-    let change = Change::new().set_reserved(REFRESH, &exchange)?;
+fn change_for(
+    exchange: Exchange,
+    earlier: &Earlier,
+    repeats: Repeats,
+) -> Result<Change, SessionError> {
+    let mut change = Change::new().set_reserved(REFRESH, &exchange)?;
+    if let Some(spent) = exchange.spent.filter(|_| repeats.needs_answers()) {
+        change = change.set_reserved(ANSWERED, &Answer(spent, None))?;
+    }
 
     let (name, text) = reserved::entry(REFRESHED, earlier)?;
     if earlier.is_empty() {

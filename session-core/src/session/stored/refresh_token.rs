@@ -7,13 +7,16 @@
 //! |---|---|---|
 //! | revoked | [`is_reuse_after_revocation`] | is treated as [`ReusePolicy`](crate::ReusePolicy) says |
 //! | exchanged | [`check_number`] | ends the session |
+//!
+//! A write can take effect although its caller gets an error. So the window in which a token can be
+//! repeated begins with the response to its exchange, which a second write records as an [`Answer`].
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::entry::decode;
-use super::reserved::{self, REFRESH, REFRESHED};
+use super::reserved::{self, ANSWERED, REFRESH, REFRESHED};
 use crate::session::error::SessionError;
 use crate::store::record::{REMEMBERED, Record};
 use crate::time::Timestamp;
@@ -42,19 +45,40 @@ pub(crate) fn check_number(
     now: Timestamp,
     repeats: Repeats,
 ) -> Result<NumberCheck, SessionError> {
+    let last = Exchange::last_of(record)?.dated_by(Answer::of(record), now);
     let earlier = reserved::read(record, REFRESHED).unwrap_or_default();
-    Ok(Exchange::last_of(record)?.check(earlier, presented, now, repeats))
+    Ok(last.check(earlier, presented, now, repeats))
 }
 
 /// The rules for a one-time number that is presented again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeats {
-    /// The time after the first exchange during which the same number is accepted again. It gives
+    /// The time after the first response during which the same number is accepted again. It gives
     /// the newest number: its successor, unless that has been exchanged, too.
     pub window: Duration,
     /// `true` if the last exchanged number stays valid after the window until its successor is
     /// used. It then gives a new successor, and the previous successor becomes invalid.
     pub forgive: bool,
+}
+
+impl Repeats {
+    /// Returns `false` if the rules accept a late repeat in any case, or none at all.
+    pub(crate) const fn needs_answers(self) -> bool {
+        !self.forgive && !self.window.is_zero()
+    }
+}
+
+/// A number that was exchanged, and the time of the response in milliseconds, once there is one.
+///
+/// Earlier releases neither read nor write it, so it counts only if it has the number of the last
+/// exchange. For the same reason, it can be written without a guard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Answer(pub(crate) u32, pub(crate) Option<u64>);
+
+impl Answer {
+    pub(crate) fn of(record: &Record) -> Option<Self> {
+        reserved::read(record, ANSWERED)
+    }
 }
 
 /// The decision on a presented number.
@@ -100,6 +124,17 @@ impl Exchange {
         Self {
             issued,
             ..Self::default()
+        }
+    }
+
+    /// This exchange at the time of its response. Until there is one, its window has not begun.
+    fn dated_by(self, answer: Option<Answer>, now: Timestamp) -> Self {
+        match answer {
+            Some(Answer(number, at)) if Some(number) == self.spent => Self {
+                at: self.at.max(at.unwrap_or(now.as_millis())),
+                ..self
+            },
+            _ => self,
         }
     }
 
@@ -304,6 +339,27 @@ mod tests {
 
         assert_eq!(serde_json::to_string(&exchange).unwrap(), "[8,7,1000]");
         assert_eq!(serde_json::from_str("[8,7,1000]").ok(), Some(exchange));
+    }
+
+    #[test]
+    fn an_answer_counts_only_for_the_last_exchange() {
+        let exchange = Exchange {
+            issued: 8,
+            spent: Some(7),
+            at: 1000,
+        };
+
+        for (stored, expected) in [
+            ("[7,null]", 9000),
+            ("[7,5000]", 5000),
+            // A released server has exchanged 7 since.
+            ("[6,null]", 1000),
+            ("[6,5000]", 1000),
+        ] {
+            let answer = serde_json::from_str(stored).ok();
+            let dated = exchange.dated_by(answer, Timestamp::from_millis(9000));
+            assert_eq!(dated.at, expected, "{stored}");
+        }
     }
 
     #[test]

@@ -30,6 +30,8 @@ pub(crate) const TICKET: &str = crate::ticket::TICKET_ENTRY;
 pub(crate) const ADOPTED: &str = "session:adopted";
 /// The user that the session's owner is impersonating, and the session for it.
 pub(crate) const IMPERSONATION: &str = "session:acting";
+/// The last refresh token that was exchanged, and the time of its response if there was one.
+pub(crate) const ANSWERED: &str = "session:answered";
 /// The time at which an identity provider had authenticated the user.
 pub(crate) const AUTHENTICATED: &str = "session:authenticated";
 /// The key of the session's device, and its bound cookies.

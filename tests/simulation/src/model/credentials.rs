@@ -276,17 +276,30 @@ impl Model<'_> {
         self.revoke(phone, Form::Link, |_, _| true, happens, cause);
     }
 
-    /// Records that a refresh token was exchanged, for `successor` if the response says so.
-    pub(crate) fn rotate(&mut self, c: CredentialNo, successor: Option<CredentialNo>) {
+    /// Records that a refresh token was exchanged, for `successor` if the response says so. Its
+    /// window starts only if it `is_answered`.
+    pub(crate) fn rotate(
+        &mut self,
+        c: CredentialNo,
+        successor: Option<CredentialNo>,
+        is_answered: Truth,
+    ) {
         let happens = Truth::from(successor.is_some()).max(Truth::Maybe);
+        let is_forgiving = self.setup.has(Feature::ForgivingRefresh);
+        // E2: the write that starts the window may fail, or be lost in the background.
+        let is_recorded = Truth::from(self.unrecorded.is_none() && !self.overlaps())
+            .min(self.unless_troubled())
+            .max(Truth::Maybe);
+        let starts_window = is_answered.min(is_recorded);
+
         self.present(c, true, happens);
         let token = &mut self.credentials[c];
         token
             .replaced
             .advance(End::at(self.now, "a refresh"), happens);
-        if !self.setup.has(Feature::ForgivingRefresh) {
+        if !is_forgiving {
             let end = End::after(self.now, OVERLAP, "its use");
-            token.end.advance(end, happens);
+            token.end.advance(end, starts_window);
         }
         let (s, is_exchanged) = (token.session, happens.min(!token.window.is_ahead(self.now)));
         let window = End::after(self.now, OVERLAP, token.window.cause);
@@ -294,6 +307,9 @@ impl Model<'_> {
             Truth::Yes => token.window = window,
             Truth::Maybe => token.window.gone_from = window.gone_from,
             Truth::No => {}
+        }
+        if !is_forgiving {
+            token.window.gone_from = token.end.gone_from;
         }
         for other in
             (0..self.credentials.len()).filter(|other| *other != c && Some(*other) != successor)

@@ -113,18 +113,20 @@ impl Player<'_> {
             return Ok(None);
         }
         self.check_exchange(token, happens)?;
+        // Only a refresh that is held may be answered although it seems to have failed.
+        let is_held = Truth::from(self.is_dry_run || self.resumed.is_some());
         let (s, model) = (self.model.credentials[token].session, &mut self.model);
         match outcome {
             Outcome::Refused(_) => Ok(None),
             Outcome::Failed => {
-                model.rotate(token, None);
+                model.rotate(token, None, is_held.perhaps());
                 Ok(None)
             }
             Outcome::Done => {
                 let end = model.end_of(s, None);
                 let delivery = self.grant(s, end, response.body.parse::<Value>().unwrap(), true)?;
                 let successor = delivery.refresh_token;
-                self.model.rotate(token, successor);
+                self.model.rotate(token, successor, Truth::Yes);
                 self.deliver(device, delivery);
                 Ok(successor)
             }
