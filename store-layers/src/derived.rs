@@ -10,9 +10,8 @@ use session_core::store::{SessionStore, StoreFacts};
 #[derive(Debug)]
 pub(crate) struct Derived<T> {
     value: T,
-    /// The addresses of the properties that it was derived from; `None` if they are final. Nobody
-    /// can change a `&StoreFacts`, so other properties have another address.
-    origins: Option<Vec<usize>>,
+    /// The properties that it was derived from; `None` if they are final.
+    origins: Option<Vec<FactsId>>,
     next: OnceLock<Box<Self>>,
 }
 
@@ -22,7 +21,7 @@ impl<T> Derived<T> {
         let may_change = stores.iter().any(|facts| facts.is_provisional);
         Self {
             value,
-            origins: may_change.then(|| stores.iter().copied().map(address).collect()),
+            origins: may_change.then(|| stores.iter().copied().map(FactsId::of).collect()),
             next: OnceLock::new(),
         }
     }
@@ -39,19 +38,26 @@ impl<T> Derived<T> {
         derive: impl Fn(&[&StoreFacts]) -> T,
     ) -> &T {
         let mut version = self;
-        while let Some(origins) = &version.origins
-            && (version.next.get().is_some()
-                || !origins
-                    .iter()
-                    .copied()
-                    .eq(stores().into_iter().map(address)))
-        {
+        while version.is_outdated(&stores) {
             version = version.next.get_or_init(|| {
                 let stores: Vec<_> = stores().into_iter().collect();
                 Box::new(Self::new(&stores, derive(&stores)))
             });
         }
         &version.value
+    }
+
+    /// Returns `true` if a store has been opened since this version was derived.
+    fn is_outdated<'a, I: IntoIterator<Item = &'a StoreFacts>>(
+        &self,
+        stores: impl Fn() -> I,
+    ) -> bool {
+        let Some(origins) = &self.origins else {
+            return false;
+        };
+
+        let now = stores().into_iter().map(FactsId::of);
+        self.next.get().is_some() || !now.eq(origins.iter().copied())
     }
 
     /// As [`current`](Self::current), for a layer in front of one store. `derive` gets the first
@@ -66,6 +72,15 @@ impl<T> Derived<T> {
     }
 }
 
-fn address(facts: &StoreFacts) -> usize {
-    ptr::from_ref(facts).addr()
+/// The identity of a store's properties, which have no `PartialEq` because they hold a clock.
+///
+/// A store lends them for as long as it lives, so it can neither change nor free them. To have
+/// other properties, it must return a reference to another place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct FactsId(usize);
+
+impl FactsId {
+    fn of(facts: &StoreFacts) -> Self {
+        Self(ptr::from_ref(facts).addr())
+    }
 }

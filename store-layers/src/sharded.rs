@@ -3,10 +3,10 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, join, join_all};
 use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::{
@@ -15,7 +15,7 @@ use session_core::store::{
     SignInLimit, SignInOutcome, StoreError, StoreFacts, Subject, Ticket, Watch,
 };
 
-use crate::combined::{self, CombinedFacts};
+use crate::combined::{self, CombinedFacts, briefly};
 use crate::derived::Derived;
 
 /// Several stores as one, each with an equal part of the users. Clones share everything.
@@ -127,36 +127,49 @@ impl<S: SessionStore> Sharded<S> {
         self.store_of(self.facts().sharding.shard_of(subject))
     }
 
-    /// Calls each store that may have sessions of a subject, which is usually just one.
+    /// Calls each store that may have sessions of a subject, which is usually just one. If no
+    /// server is known to have placed them in another, that is only tried, and only if `tries_other`
+    /// says so for the properties of the first.
     async fn call_stores_of<'a, T>(
         &'a self,
         subject: &Subject,
+        tries_other: impl Fn(&StoreFacts) -> bool,
         call: impl Fn(&'a S) -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Vec<Result<T, StoreError>> {
-        let combined = self.combined_facts();
-        if !combined.knows_sharding {
-            let calls: Vec<_> = self.0.stores.iter().map(call).collect();
-            return join_all(calls).await;
-        }
+        let shard = self.facts().sharding.shard_of(subject);
+        let store = self.store_of(shard);
+        let first = call(store).await;
 
+        // A store that has replied is open, so the properties say by now all that they ever will.
+        let combined = self.combined_facts();
         let sharding = &combined.facts.sharding;
-        let own = sharding.shard_of(subject);
-        let store = self.store_of(own);
-        let mut outcomes = vec![call(store).await];
+        let own = self.index_of(sharding.shard_of(subject));
 
         // If the stores are encrypted one by one, a server that started before them places hidden
         // users without the sharding key, and one that started after them with it.
-        if let Some(has_unkeyed_aliases) = &store.facts().has_unkeyed_aliases {
-            let other = sharding
-                .with_unkeyed_users(!sharding.has_unkeyed_users())
-                .shard_of(subject);
-            if self.index_of(other) != self.index_of(own) {
-                let outcome = call(self.store_of(other)).await;
-                if outcome.is_ok() || has_unkeyed_aliases.load(Ordering::Relaxed) {
-                    outcomes.push(outcome);
-                }
+        let other_sharding = sharding.with_unkeyed_users(!sharding.has_unkeyed_users());
+        let other = self.index_of(other_sharding.shard_of(subject));
+        let facts = store.facts();
+
+        let mut required = Vec::new();
+        let mut optional = Vec::new();
+        for (index, store) in self.0.stores.iter().enumerate() {
+            if index == self.index_of(shard) {
+                continue;
+            }
+
+            let may_have_aliases = index == other || !combined.knows_sharding;
+            let has_aliases = may_have_aliases && is_set(facts.has_unkeyed_aliases.as_ref());
+            if index == own || combined.shardings_differ || has_aliases {
+                required.push(call(store));
+            } else if may_have_aliases && tries_other(facts) {
+                optional.push(briefly(facts, call(store)));
             }
         }
+
+        let (mut outcomes, tried) = join(join_all(required), join_all(optional)).await;
+        outcomes.push(first);
+        outcomes.extend(tried.into_iter().flatten().filter(Result::is_ok));
         outcomes
     }
 
@@ -235,8 +248,11 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
+        let has_hidden_users = |facts: &StoreFacts| is_set(facts.has_hidden_users.as_ref());
         let outcomes = self
-            .call_stores_of(subject, |store| store.sessions_of(subject))
+            .call_stores_of(subject, has_hidden_users, |store| {
+                store.sessions_of(subject)
+            })
             .await;
         let lists = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
         Ok(lists.into_iter().flatten().collect())
@@ -247,7 +263,10 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
         subject: &Subject,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        let revokes = self.call_stores_of(subject, |store| store.revoke(subject, except));
+        // Sessions can outlive the entry by which a server is known to hide users.
+        let is_encrypted = |facts: &StoreFacts| facts.has_hidden_users.is_some();
+        let revokes =
+            self.call_stores_of(subject, is_encrypted, |store| store.revoke(subject, except));
         combined::revoked(revokes.await)
     }
 
@@ -318,6 +337,10 @@ impl<S: SessionStore> Scan for Sharded<S> {
     async fn count(&self) -> Result<u64, StoreError> {
         combined::count(&self.all()).await
     }
+}
+
+fn is_set(flag: Option<&Arc<AtomicBool>>) -> bool {
+    flag.is_some_and(|flag| flag.load(Ordering::Relaxed))
 }
 
 impl<S> Clone for Sharded<S> {

@@ -52,6 +52,10 @@ pub struct StoreFacts {
     /// aliases into it. For `store-layers`.
     #[doc(hidden)]
     pub has_unkeyed_aliases: Option<Arc<AtomicBool>>,
+    /// Present if the store is an `Encrypted`, and `true` while a server is known to hide users in
+    /// it. For `store-layers`.
+    #[doc(hidden)]
+    pub has_hidden_users: Option<Arc<AtomicBool>>,
 }
 
 impl StoreFacts {
@@ -71,6 +75,7 @@ impl StoreFacts {
             is_provisional: false,
             began_unkeyed: false,
             has_unkeyed_aliases: None,
+            has_hidden_users: None,
         }
     }
 

@@ -10,7 +10,7 @@ const SHARDINGS_DIFFER: &str = "the stores use different shardings";
 pub(crate) struct CombinedFacts {
     pub(crate) facts: StoreFacts,
     /// `true` if stores that were opened after the layer was built have different shardings.
-    shardings_differ: bool,
+    pub(crate) shardings_differ: bool,
     /// `false` if the shardings differ, or no store is open yet.
     pub(crate) knows_sharding: bool,
 }
@@ -75,6 +75,7 @@ fn combine(stores: &[&StoreFacts]) -> Option<CombinedFacts> {
         combined.is_provisional |= facts.is_provisional;
         if combined.has_unkeyed_aliases.is_none() {
             combined.has_unkeyed_aliases = facts.has_unkeyed_aliases.clone();
+            combined.has_hidden_users = facts.has_hidden_users.clone();
         }
     }
 

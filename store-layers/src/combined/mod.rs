@@ -8,9 +8,10 @@ use std::ops::RangeInclusive;
 
 use futures_util::future::try_join_all;
 use session_core::store::feed::{Feed, FeedPublisher};
+use session_core::store::wait::Deadline;
 use session_core::store::{
     Abilities, Applied, PurgeExpired, Record, RecordFilter, Scan, SessionId, SessionStore, Status,
-    StoreError, Watch,
+    StoreError, StoreFacts, Watch,
 };
 
 pub(crate) use self::facts::CombinedFacts;
@@ -18,6 +19,12 @@ pub(crate) use self::walk::{merged_walk, walk};
 
 /// The stores, each possibly of another type.
 pub(crate) type Stores<'a> = [&'a dyn SessionStore];
+
+/// Runs a call that a user's own shard can do without, and gives up after a tenth of the store's
+/// timeout. It may go to another shard, whose outage must not hold this user up.
+pub(crate) async fn briefly<F: Future>(facts: &StoreFacts, call: F) -> Option<F::Output> {
+    Deadline::after(facts.time_limit / 10).within(call).await
+}
 
 /// The capabilities of `combined`: purging if any store needs it; the feed and scans if all stores
 /// have them.

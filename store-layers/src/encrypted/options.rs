@@ -107,6 +107,7 @@ impl Settings {
         facts.bounds = size::plain(&facts.bounds);
         facts.began_unkeyed = cipher.began_unkeyed;
         facts.has_unkeyed_aliases = Some(Arc::clone(&registry.has_unkeyed_aliases));
+        facts.has_hidden_users = Some(Arc::clone(&registry.has_hidden_users));
 
         // Earlier releases that start like this server find its users only under unkeyed aliases.
         // The ids of their sessions must be in the same shards.

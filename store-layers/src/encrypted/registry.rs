@@ -24,6 +24,7 @@ use tokio::sync::Semaphore;
 
 use super::cipher::Cipher;
 use super::store::Encrypted;
+use crate::combined::briefly;
 
 /// The time for which a key counts as in use: as long as a visitor's session lasts by default.
 const IN_USE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -54,6 +55,8 @@ pub(super) struct Registry {
     all_hide_users: AtomicBool,
     /// `true` if this server or another writes unkeyed aliases.
     pub(super) has_unkeyed_aliases: Arc<AtomicBool>,
+    /// `true` if this server or another hides users.
+    pub(super) has_hidden_users: Arc<AtomicBool>,
     /// The generation of the key in use, or 0. If the list is cleared during a change of keys, this
     /// keeps the old key from being registered as the newest.
     generation: AtomicU32,
@@ -71,6 +74,7 @@ impl Registry {
             has_key: AtomicBool::new(false),
             all_hide_users: AtomicBool::new(false),
             has_unkeyed_aliases: Arc::default(),
+            has_hidden_users: Arc::default(),
             generation: AtomicU32::new(0),
             lacks_older: AtomicBool::new(false),
             refusal: Mutex::new(None),
@@ -108,11 +112,15 @@ impl<S: SessionStore> Encrypted<S> {
     /// Checks the keys again. If the list is unreachable, as one of several shards may be, the last
     /// result holds.
     pub(super) async fn recheck_keys(&self) -> Result<(), StoreError> {
-        let checked = self.check_keys().await;
-        if self.0.registry.has_key.load(Ordering::Acquire) {
-            return Ok(());
+        let has_key = || self.0.registry.has_key.load(Ordering::Acquire);
+        if !has_key() {
+            return self.check_keys().await;
         }
-        checked
+
+        match briefly(self.facts(), self.check_keys()).await {
+            Some(refusal) if !has_key() => refusal,
+            _ => Ok(()),
+        }
     }
 
     /// Compares this server's keys with the store's list, and registers them if they fit.
@@ -147,6 +155,10 @@ impl<S: SessionStore> Encrypted<S> {
         registry
             .all_hide_users
             .store(all_hide_users, Ordering::Relaxed);
+        let has_hidden_users = cipher.hides_users || listed.iter().any(|key| key.hides_users);
+        registry
+            .has_hidden_users
+            .store(has_hidden_users, Ordering::Relaxed);
         let has_unkeyed_aliases =
             cipher.writes_unkeyed_aliases() || unkeyed.iter().any(|entry| entry.value.is_some());
         registry

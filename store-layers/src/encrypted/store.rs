@@ -3,11 +3,12 @@
 //! The other methods of `Encrypted` are in `apply`, `abilities`, `registry` and `size`.
 
 use std::fmt;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
-use futures_util::future::{join, join_all, try_join_all};
+use futures_util::future::{Either, join_all, select, try_join_all};
 use session_core::store::encryption::KEYS;
 use session_core::store::record::{RESERVED_PREFIX, skip_corrupt};
 use session_core::store::{
@@ -20,7 +21,7 @@ use super::cipher::{Cipher, Plain};
 use super::key::EncryptionKey;
 use super::options::{EncryptedBuilder, Settings};
 use super::registry::Registry;
-use crate::combined;
+use crate::combined::{self, briefly};
 use crate::derived::Derived;
 
 /// Encrypts the values of all entries before the store behind it sees them, and users' names if you
@@ -133,14 +134,31 @@ impl<S: SessionStore> Encrypted<S> {
         names
     }
 
-    /// Lists the sessions of an [unannounced](Names::unannounced) alias. It may be in another store
-    /// of a `Sharded`, whose outage must not affect the users of sites that have no such aliases.
-    async fn sessions_of_unannounced(&self, alias: &Subject) -> Vec<(SessionId, Record)> {
-        let listed = self.0.source.sessions_of(alias).await;
-        listed.unwrap_or_else(|error| {
-            tracing::debug!(%error, "sessions under an unkeyed alias could not be listed");
-            Vec::new()
-        })
+    /// Runs the `required` calls, and meanwhile lists the sessions of each of the
+    /// [`unannounced`](Names::unannounced) aliases. These may be in another store of a `Sharded`,
+    /// whose outage must not affect the users of sites that have no such aliases. So a list that
+    /// fails, or takes much longer than `required`, counts as empty.
+    async fn with_unannounced<T>(
+        &self,
+        required: impl Future<Output = T>,
+        unannounced: &[Subject],
+    ) -> (T, Vec<Vec<(SessionId, Record)>>) {
+        let list = |alias| async move {
+            let listed = self.0.source.sessions_of(alias).await;
+            listed.unwrap_or_else(|error| {
+                tracing::debug!(%error, "sessions under an unkeyed alias could not be listed");
+                Vec::new()
+            })
+        };
+        let lists = pin!(join_all(unannounced.iter().map(list)));
+
+        match select(lists, pin!(required)).await {
+            Either::Left((lists, required)) => (required.await, lists),
+            Either::Right((output, lists)) => {
+                let lists = briefly(self.facts(), lists).await;
+                (output, lists.unwrap_or_default())
+            }
+        }
     }
 
     /// Returns whether a revoke can skip a hidden user's real name if it has no sessions. Revoking
@@ -260,16 +278,18 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
         self.require_key().await?;
 
-        let names = self.names_of(subject);
+        let mut names = self.names_of(subject);
+        if !self.0.registry.has_hidden_users.load(Ordering::Relaxed) {
+            names.unannounced.clear();
+        }
+
         let required = names
             .required
             .iter()
             .map(|name| self.0.source.sessions_of(name));
-        let unannounced = names
-            .unannounced
-            .iter()
-            .map(|alias| self.sessions_of_unannounced(alias));
-        let (lists, more) = join(try_join_all(required), join_all(unannounced)).await;
+        let (lists, more) = self
+            .with_unannounced(try_join_all(required), &names.unannounced)
+            .await;
         let mut listed: Vec<_> = lists?.into_iter().chain(more).flatten().collect();
 
         // Metadata that cannot be read is listed without its entry: a caller that finds sessions by
@@ -300,16 +320,18 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
             }
             source.revoke(name, except).await
         });
-        // The fence of an unkeyed alias would reveal whose the keyed one is.
-        let unannounced = names.unannounced.iter().map(|alias| async move {
-            if self.sessions_of_unannounced(alias).await.is_empty() {
-                return None;
-            }
-            Some(source.revoke(alias, except).await)
-        });
+        // Unlike a list, a revoke looks even if no server hides users: sessions can outlive the
+        // entry of their server in the list of keys.
+        let (mut outcomes, lists) = self
+            .with_unannounced(join_all(required), &names.unannounced)
+            .await;
 
-        let (mut outcomes, more) = join(join_all(required), join_all(unannounced)).await;
-        outcomes.extend(more.into_iter().flatten());
+        // The fence of an unkeyed alias would reveal whose the keyed one is.
+        for (alias, listed) in names.unannounced.iter().zip(lists) {
+            if !listed.is_empty() {
+                outcomes.push(source.revoke(alias, except).await);
+            }
+        }
         combined::revoked(outcomes)
     }
 
