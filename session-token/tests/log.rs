@@ -14,6 +14,7 @@ use store_memory::MemoryStore;
 use test_example::{Db, User};
 
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
+const OTHER: &str = "0f1e2d3c4b5a69788796a5b4c3d2e1f00112233445566778899aabbccddeeff0";
 
 #[derive(Default)]
 struct Log(Mutex<String>);
@@ -60,10 +61,21 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
     let sessions = Sessions::builder(store).users(Db::default()).build();
-    let secret = Secret::parse(SECRET).unwrap();
-    let tokens = Tokens::builder(sessions, "https://example.com", secret)
-        .build()
-        .unwrap();
+    let builder = |secret| {
+        let secret = Secret::parse(secret).unwrap();
+        Tokens::builder(sessions.clone(), "https://example.com", secret)
+    };
+    let tokens = builder(SECRET).build().unwrap();
+    let other_server = builder(OTHER).build().unwrap();
+
+    let brief = || builder(SECRET).life(Duration::from_secs(60));
+    brief().forgive_lost_answers().build().unwrap();
+    brief().window(Duration::from_secs(3)).build().unwrap();
+
+    // Texts that no server has issued say nothing about the secret.
+    tokens.refresh("null").await.unwrap_err();
+    tokens.revoke("null").await.unwrap();
+    tokens.read("a.b.c").unwrap_err();
 
     let (request, token) = phone(&tokens, Some(Timeouts::default())).await;
     tokens.sign_out_others(&request, &token).await.unwrap();
@@ -80,16 +92,28 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
         request.sign_out_others().await.unwrap();
         request.commit(HandlerOutcome::Answered).await;
 
-        tokens.refresh(&token).await.unwrap();
+        other_server.refresh(&token).await.unwrap_err();
+        let access_token = tokens.refresh(&token).await.unwrap().access_token;
+        other_server.read(&access_token).unwrap_err();
         clock.advance(Duration::from_secs(60));
         tokens.refresh(&token).await.unwrap_err();
+
+        let named = b"grant_type=refresh_token&refresh_token=x&client_id=my-phone";
+        tokens.answer_refresh(named).await;
+        tokens.answer_refresh(b"{}").await;
+        brief().build().unwrap();
     }
 
     let log = log.0.lock().unwrap();
     for remedy in [
         ".timeouts(",
         "Tokens::sign_out_others",
-        "forgive_lost_answers",
+        "TokensBuilder::forgive_lost_answers",
+        "a refresh token was refused",
+        "an access token was refused",
+        "accept_client",
+        "send a form",
+        "window=3s",
     ] {
         assert_eq!(log.matches(remedy).count(), 1, "{remedy} in {log}");
     }

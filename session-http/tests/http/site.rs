@@ -1,7 +1,11 @@
 //! The site's address, and the cookie that follows from it.
 
+use std::sync::Arc;
+
+use http::Request;
 use session_http::{
-    CookieOptions, InvalidSite, PreviousCookie, SameOrigin, SameSite, Site, Transport,
+    CookieOptions, InvalidSite, PreviousCookie, Problem, RequestHead, SameOrigin, SameSite,
+    SignInPage, Site, Transport,
 };
 
 use crate::world::{World, nothing, with_token};
@@ -35,10 +39,32 @@ fn addresses_are_read_as_people_write_them() {
         ),
     ] {
         let site = Site::new(address).unwrap();
-        assert_eq!(site.url("/"), home);
+        for rest in ["", "?welcome=1", "#top", "?next=/a"] {
+            assert_eq!(site.url(&format!("/{rest}")), format!("{home}{rest}"));
+        }
         for route in ["/a", "a", "//a"] {
             assert_eq!(site.url(route), page);
         }
+    }
+}
+
+#[test]
+fn a_sign_in_form_on_the_start_page_has_the_sites_own_address() {
+    let request = Request::get("/orders").header("accept", "text/html");
+    let request = request.body(()).unwrap();
+
+    for (home, page, location) in [
+        ("/shop", "/", "/shop?"),
+        ("/shop", "/?sign-in", "/shop?sign-in&"),
+        ("/shop/", "/", "/shop/?"),
+        ("", "/", "/?"),
+    ] {
+        let transport = Arc::new(transport(&format!("https://example.com{home}")));
+        let way = SignInPage::new(page).way(&transport, RequestHead::from(&request), "/orders");
+        let response = way.refuse(Problem::NOT_SIGNED_IN);
+
+        let address = response.headers()["location"].to_str().unwrap();
+        assert_eq!(address.split_once("return_to=").unwrap().0, location);
     }
 }
 

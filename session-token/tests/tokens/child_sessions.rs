@@ -1,8 +1,9 @@
 //! Tokens for child sessions: in a web view, and during impersonation.
 
-use session_core::SessionError;
 use session_core::adapter::Presented;
+use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 use session_token::TokenError;
+use store_memory::MemoryStore;
 
 use crate::support::{World, refresh_of};
 
@@ -36,4 +37,36 @@ async fn an_impersonator_gets_no_token() {
         let is_refused = matches!(answer, Err(TokenError::Session(SessionError::Acting)));
         assert!(is_refused, "{answer:?}");
     }
+}
+
+/// The store cannot count a child towards its user's share, so children leave room for sign-ins.
+#[tokio::test]
+async fn children_have_room_that_visitors_lack_but_cannot_fill_the_memory() {
+    let sessions = Sessions::new(MemoryStore::builder().max_sessions(20).build());
+    let browser = || sessions.open(Presented::nothing());
+    let write = async |session: &SessionHandle| {
+        session.insert("cart", &[1, 2]).await?;
+        session.save().await
+    };
+    let sign_in = async |name| {
+        let session = browser();
+        let ticket = sessions.begin_sign_in(name).await.unwrap();
+        session.sign_in(SignIn::new(ticket)).await.unwrap();
+        session
+    };
+    let alice = sign_in("alice").await;
+    let staff = sign_in("staff").await;
+    while write(&browser()).await.is_ok() {}
+
+    let open_view = async || {
+        let view = browser();
+        view.open_web_view(&alice.web_view_code().await?).await?;
+        write(&view).await
+    };
+    open_view().await.unwrap();
+    staff.act_as("customer 17").await.unwrap();
+    write(&staff).await.unwrap();
+
+    open_view().await.unwrap_err();
+    sign_in("bob").await;
 }

@@ -108,6 +108,26 @@ async fn a_forged_or_altered_token_costs_no_call() {
     assert_eq!(world.store.calls(), []);
 }
 
+/// SECURITY 40: a server with the wrong secret signs phones out, and has to show it.
+#[tokio::test]
+async fn a_token_of_another_secret_is_counted_as_unknown() {
+    let world = World::new();
+    let first = world.sign_in().await;
+    let token = refresh_of(&first);
+    let other = Tokens::builder(world.tokens.sessions().clone(), ISSUER, secret(OTHER));
+    let other = other.build().unwrap();
+    world.events();
+
+    assert!(is_refused(&other.refresh(token).await));
+    other.web_view_code(token).await.unwrap_err();
+    other.revoke(token).await.unwrap();
+    assert_eq!(world.events(), [EventKind::UnknownToken; 3]);
+
+    assert!(is_refused(&other.refresh("null").await));
+    world.tokens.revoke(&first.access_token).await.unwrap();
+    assert!(!world.events().contains(&EventKind::UnknownToken));
+}
+
 /// SECURITY 78.
 #[tokio::test]
 async fn a_token_is_of_no_use_to_another_client_or_under_another_secret() {

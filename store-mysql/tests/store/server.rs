@@ -8,7 +8,7 @@ use session_core::store::{
     Change, ErrorKind, SessionId, SessionStore as _, SignInOutcome, StoreError,
 };
 use store_mysql::MySqlStore;
-use store_mysql::sqlx::Executor as _;
+use store_mysql::sqlx::{Executor as _, Row as _};
 use test_servers::MySqlServer;
 use test_support::sessions::{fresh_subject, live, new_record, user};
 use test_support::time::in_time;
@@ -167,4 +167,26 @@ async fn after_an_expired_password_the_provider_is_asked_again() {
         ready(Ok((user.to_owned(), String::new())))
     });
     builder.migrate().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shared_account_is_signed_out_within_the_smallest_packet() {
+    let server = MySqlServer::start(&["max-allowed-packet=5M"]);
+    let store = open(&server).await;
+    let subject = fresh_subject();
+    let first = user(&store, &subject).await;
+
+    // An id begins with the two bytes of its shard.
+    let copies = "INSERT INTO session_records
+        SELECT CONCAT(LEFT(id, 2), UNHEX(LPAD(shard, 28, '0'))), subject, expires_at, data
+        FROM session_records JOIN session_shards WHERE shard < 35000";
+    run(&server, copies).await;
+
+    assert_eq!(store.revoke(&subject, None).await.unwrap().len(), 35_001);
+    assert_eq!(live(&store, first).await, None);
+    assert!(store.sessions_of(&subject).await.unwrap().is_empty());
+
+    let mut root = run(&server, "DO 0").await;
+    let published = root.fetch_one("SELECT COUNT(*) FROM session_news").await;
+    assert_eq!(published.unwrap().get::<i64, _>(0), 35_001);
 }

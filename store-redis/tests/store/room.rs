@@ -2,13 +2,15 @@
 
 use futures_util::future::join_all;
 use session_conformance::{Opened, Outcome, Suite};
+use session_core::adapter::Presented;
 use session_core::store::{
     ApplyOutcome, Change, ErrorKind, Remember, SessionId, SessionStore as _, Subject,
 };
+use session_core::{Sessions, SignIn};
 use store_redis::RedisStore;
 use test_servers::RedisServer;
 use test_support::sessions::{
-    assert_refused, fresh_subject, letters, live, set, user, visitor, write,
+    assert_refused, fresh_subject, letters, live, set, try_visitor, user, visitor, write,
 };
 
 use crate::support::{connect, count, start};
@@ -62,6 +64,15 @@ async fn visitors_who_all_grow_at_once_leave_room() {
     user(&other, &fresh_subject()).await;
 }
 
+/// Uses up a part of the server's memory, and returns a store that knows it.
+async fn fill(server: &RedisServer, percent: u64) -> RedisStore {
+    let _ = server.ask(&["SETRANGE", "ballast", "32000000", "x"]);
+    let max = count(server, "memory", "used_memory:") * 100 / percent;
+    let words = ["CONFIG", "SET", "maxmemory", &max.to_string()];
+    assert_eq!(server.ask(&words), "OK");
+    connect(&server.url()).await.unwrap()
+}
+
 #[tokio::test]
 async fn a_nearly_full_server_refuses_only_the_growth_of_live_visitors() {
     let (server, store) = start().await;
@@ -72,11 +83,7 @@ async fn a_nearly_full_server_refuses_only_the_growth_of_live_visitors() {
     let copy_of_ended = live(&store, ended).await;
     assert!(store.delete(ended, Remember::Id).await.unwrap());
 
-    let _ = server.ask(&["SETRANGE", "ballast", "32000000", "x"]);
-    let max = count(&server, "memory", "used_memory:") * 100 / 85;
-    let words = ["CONFIG", "SET", "maxmemory", &max.to_string()];
-    assert_eq!(server.ask(&words), "OK");
-    let store = connect(&server.url()).await.unwrap();
+    let store = fill(&server, 85).await;
 
     assert_refused(write(&store, id, "cart", "[1,2,3]").await, ErrorKind::Full);
     for (name, value) in [
@@ -93,4 +100,26 @@ async fn a_nearly_full_server_refuses_only_the_growth_of_live_visitors() {
     let change = set("cart", "[1]");
     let late = store.apply(ended, &change, copy_of_ended.as_ref()).await;
     assert!(matches!(late, Ok(ApplyOutcome::Absent)), "{late:?}");
+}
+
+#[tokio::test]
+async fn web_views_and_impersonations_have_the_room_of_users() {
+    let server = RedisServer::start(&[]);
+    let store = fill(&server, 93).await;
+    assert_refused(try_visitor(&store).await, ErrorKind::Full);
+
+    let sessions = Sessions::new(store);
+    let alice = sessions.open(Presented::nothing());
+    let ticket = sessions.begin_sign_in("alice").await.unwrap();
+    alice.sign_in(SignIn::new(ticket)).await.unwrap();
+
+    let view = sessions.open(Presented::nothing());
+    let code = alice.web_view_code().await.unwrap();
+    view.open_web_view(&code).await.unwrap();
+    alice.act_as("customer 17").await.unwrap();
+
+    for child in [view, alice] {
+        child.insert("cart", &[1, 2]).await.unwrap();
+        child.save().await.unwrap();
+    }
 }

@@ -299,9 +299,9 @@ fn a_signed_in_session_is_authenticated_when_it_is_created() {
 }
 
 /// A store that is nearly full refuses visitors first, never somebody between two steps of a
-/// sign-in.
+/// sign-in, or in a web view.
 #[test]
-fn a_session_is_a_visitors_until_it_has_a_subject_or_the_ticket_of_a_sign_in() {
+fn a_session_is_a_visitors_until_it_has_a_subject_a_parent_or_the_ticket_of_a_sign_in() {
     let visitor = session(Timeouts::default());
     assert!(visitor.is_visitors());
     assert!(!user(Timeouts::default()).is_visitors());
@@ -309,6 +309,7 @@ fn a_session_is_a_visitors_until_it_has_a_subject_or_the_ticket_of_a_sign_in() {
         ("cart", true),
         ("session:csrf", true),
         ("session:ticket", false),
+        ("session:within", false),
     ] {
         let change = Change::new().set(name(entry), json("1"));
         let next = visitor.apply(&change, at(START), &bounds()).unwrap();

@@ -8,11 +8,11 @@ use serde_json::Value;
 use session_core::adapter::Presented;
 use session_core::{Clock, SystemClock};
 use session_http::SameOrigin;
-use session_token::{Secret, TokenResponse, Tokens, Verifier};
+use session_token::{Secret, SigningKey, TokenResponse, Tokens, TokensBuilder, Verifier};
 
 use crate::client::{assert_problem, cookie, get, json, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, ISSUER, World, as_alice, insert_1, sign_in};
+use crate::world::{Given, ISSUER, World, as_alice, insert_1, sign_in, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -20,6 +20,8 @@ pub(super) fn cases() -> Vec<Case> {
         a_phone_that_signs_in_is_known_by_its_browser,
         a_refused_token_gets_a_challenge_and_never_falls_back_to_the_cookie,
         a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_csrf_check,
+        a_token_of_a_dropped_key_is_refused_like_an_expired_one,
+        a_wrong_password_is_not_blamed_on_a_valid_token,
         a_sign_in_that_gets_neither_a_cookie_nor_tokens_is_an_error,
         signing_out_ends_a_token_at_once_except_for_stateless_checks,
         a_user_who_has_to_sign_in_again_is_not_told_to_refresh,
@@ -34,6 +36,11 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 pub(super) const INVALID: &str = r#"Bearer error="invalid_token""#;
+
+/// Made by `openssl genpkey -algorithm ed25519`, for this test alone.
+const DROPPED_KEY: &str = "-----BEGIN PRIVATE KEY-----
+MC4CAQAwBQYDK2VwBCIEICpX437HoiG9K8UrlwgJHw8zwN3e0BpmrNYAtreZ4+wj
+-----END PRIVATE KEY-----";
 
 /// An application with tokens, and with CSRF protection for all unsafe methods.
 pub(super) async fn world(given: Given) -> World {
@@ -146,17 +153,29 @@ async fn a_refused_token_gets_a_challenge_and_never_falls_back_to_the_cookie(giv
     }
 }
 
+/// Returns the `Authorization` of a token whose key the application does not have.
+async fn with_another_secret(
+    world: &World,
+    issuer: &str,
+    set_up: impl FnOnce(TokensBuilder) -> TokensBuilder,
+) -> String {
+    let secret = Secret::parse(&"0123456789abcdeffedcba9876543210".repeat(2)).unwrap();
+    let tokens = set_up(Tokens::builder(world.sessions.clone(), issuer, secret));
+    let session = world.sessions.open(Presented::nothing());
+    sign_in(&session, "bob").await.unwrap();
+    let issued = tokens.build().unwrap().issue(&session).await.unwrap();
+    format!("Bearer {}", issued.access_token)
+}
+
 /// SECURITY 68: a proxy may add a token of its own to each request.
 async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_csrf_check(given: Given) {
     let world = world(given).await;
     let alice = world.signed_in("alice").await;
-    let secret = Secret::parse(&"0123456789abcdeffedcba9876543210".repeat(2)).unwrap();
-    let proxy = Tokens::builder(world.sessions.clone(), ISSUER, secret).build();
-    let session = world.sessions.open(Presented::nothing());
-    sign_in(&session, "mallory").await.unwrap();
-    let issued = proxy.unwrap().issue(&session).await.unwrap();
-    let of_proxy = format!("Bearer {}", issued.access_token);
-    for foreign in ["Bearer", "Bearer ", "Bearer a.b.c", "bearer ~", &of_proxy] {
+    let of_proxy = with_another_secret(&world, "https://proxy.example", |it| it.audience(ISSUER));
+    let of_proxy = of_proxy.await;
+    let for_billing = with_another_secret(&world, ISSUER, |it| it.audience("billing")).await;
+    let malformed = ["Bearer", "Bearer ", "Bearer a.b.c", "bearer ~"];
+    for foreign in malformed.into_iter().chain([&*of_proxy, &*for_billing]) {
         let request = |path| get(path).header("authorization", foreign);
         let response = world.request(with(request("/me"), &alice)).await;
         assert_eq!(text(response).await, "alice", "{foreign}");
@@ -176,6 +195,47 @@ async fn a_token_of_somebody_else_neither_hides_the_cookie_nor_passes_the_csrf_c
         let response = world.play(with(form, &alice), insert_1).await;
         assert_eq!(response.status(), StatusCode::FORBIDDEN, "{foreign}");
     }
+}
+
+/// SECURITY 68
+async fn a_token_of_a_dropped_key_is_refused_like_an_expired_one(given: Given) {
+    let world = given.with_tokens().await;
+    let alice = world.signed_in("alice").await;
+    let key = SigningKey::from_pem(DROPPED_KEY).unwrap();
+    for dropped in [
+        with_another_secret(&world, ISSUER, |it| it).await,
+        with_another_secret(&world, ISSUER, |it| it.sign_with(key)).await,
+    ] {
+        let put = || http::Request::put("https://example.com/").header("authorization", &dropped);
+        for response in [
+            world.play(put(), insert_1).await,
+            world.play(put(), sign_out).await,
+            world.play(with(put(), &alice), insert_1).await,
+        ] {
+            assert_challenge(&response, INVALID);
+            assert_eq!(set_cookies(&response), [""; 0]);
+        }
+        assert_eq!(world.n(&alice).await, None);
+
+        // The client attaches the token to its next sign-in, too.
+        let again = post("/grant").header("authorization", &dropped);
+        assert_eq!(world.request(again).await.status(), 200);
+    }
+}
+
+/// Interceptors attach the token to a sign-in, too. After `invalid_token` they would refresh, and
+/// send the password again.
+async fn a_wrong_password_is_not_blamed_on_a_valid_token(given: Given) {
+    let world = world(given).await;
+    let bearer = world.bearer().await;
+    let refuse = || {
+        let request = post("/").header("authorization", &bearer);
+        world.play(request, async |_| StatusCode::UNAUTHORIZED)
+    };
+    assert_challenge(&refuse().await, "Bearer");
+
+    world.pass(600);
+    assert_challenge(&refuse().await, INVALID);
 }
 
 async fn a_sign_in_that_gets_neither_a_cookie_nor_tokens_is_an_error(given: Given) {
@@ -273,7 +333,9 @@ async fn a_token_without_a_claim_or_of_a_banned_user_is_invalid(given: Given) {
     sign_in(&session, "alice").await.unwrap();
     let without_role = world.tokens.issue(&session).await.unwrap();
     let bearer = format!("Bearer {}", without_role.access_token);
-    assert_challenge(&fetch(&world, "/bearer", &bearer).await, INVALID);
+    for path in ["/bearer", "/stateless"] {
+        assert_challenge(&fetch(&world, path, &bearer).await, INVALID);
+    }
     world.db.change("alice", |user| user.is_banned = true);
     assert_challenge(&fetch(&world, "/me", &bearer).await, INVALID);
 }
