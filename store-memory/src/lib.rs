@@ -34,9 +34,9 @@
 //! The store has two limits: [`max_bytes`](MemoryStoreBuilder::max_bytes), 256 MiB by default, and
 //! [`max_sessions`](MemoryStoreBuilder::max_sessions). Beyond them it refuses new sessions and
 //! larger entries with [`ErrorKind::Full`](session_core::ErrorKind::Full); those of visitors from
-//! four fifths of a limit, and one-time links from nine tenths. Live sessions are never evicted,
-//! and expired ones are removed before anything is refused. [`MemoryStore::usage`] returns the
-//! current numbers.
+//! four fifths of a limit; one-time links, web views and impersonations from nine tenths. Live
+//! sessions are never evicted, and expired ones are removed before anything is refused.
+//! [`MemoryStore::usage`] returns the current numbers.
 //!
 //! # Expired sessions
 //!

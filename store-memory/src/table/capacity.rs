@@ -159,10 +159,9 @@ impl Capacity {
             return Ok(());
         }
 
-        // `Record::share_of` is at least four fifths, so below that the record need not be
-        // examined.
+        // Every share is at least four fifths, so below that the record need not be examined.
         let is_over = |next: usize, used: usize, max: usize| {
-            next > used && next > max - max / 5 && next > record.share_of(max)
+            next > used && next > max - max / 5 && next > share_of(record, max)
         };
         let mut used = self.used.lock();
         let next = used.minus(before).plus(after);
@@ -200,6 +199,16 @@ impl Capacity {
     pub(crate) fn releases(&self) -> u64 {
         self.releases.load(Ordering::SeqCst)
     }
+}
+
+/// Returns how much of the limit `max` may be in use once the store has taken `record`.
+fn share_of(record: &Record, max: usize) -> usize {
+    // A child counts towards no subject's share. If children could take the last tenth, one account
+    // could keep everybody from signing in with its web views.
+    if record.is_child() {
+        return max - max / 10;
+    }
+    record.share_of(max)
 }
 
 /// The error of a store that would exceed a limit.

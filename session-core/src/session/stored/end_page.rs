@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 
 use super::link::children_of;
-use super::reserved::PARENT;
 use super::retry::Attempts;
 use crate::id::SessionId;
 use crate::name::Subject;
@@ -21,12 +20,12 @@ use crate::store::{Record, StoreError};
 const CONCURRENCY: usize = 32;
 
 impl Record {
-    /// Returns whether this is a visitor's session, and no child of a user's. It goes by the names
-    /// of entries, which need no encryption key. For `session-admin`.
+    /// Returns [`Record::is_visitors`], which goes by the names of entries, and so needs no
+    /// encryption key. For `session-admin`.
     #[doc(hidden)]
     #[must_use]
     pub fn grants_nothing(&self) -> bool {
-        self.is_visitors() && self.get(PARENT).is_none()
+        self.is_visitors()
     }
 }
 

@@ -21,8 +21,9 @@ use crate::time::Timestamp;
 use crate::token::SessionSecret;
 use crate::value::JsonText;
 
-// Stores know these three, too. Each is explained where it is defined.
+// Stores know these four, too. Each is explained where it is defined.
 const LINEAGE: &str = crate::token::LINEAGE_ENTRY;
+pub(crate) const PARENT: &str = Record::PARENT_ENTRY;
 pub(crate) const PENDING: &str = crate::ticket::PENDING_ENTRY;
 pub(crate) const TICKET: &str = crate::ticket::TICKET_ENTRY;
 
@@ -79,8 +80,6 @@ pub(crate) const SUBMISSION: &str = "session:submission";
 pub(crate) const STAMP: &str = "session:stamp";
 /// The web views that were opened from this session, the newest last.
 pub(crate) const VIEWS: &str = "session:views";
-/// The parent of this child session, and who is signed in to this one.
-pub(crate) const PARENT: &str = "session:within";
 
 /// An entry to store.
 pub(crate) fn entry(
@@ -201,7 +200,7 @@ pub(crate) fn of_sign_in(
 /// Returns `true` if the session's cookie outlives the browser: for a visitor's session, and for a
 /// sign-in that asked to be remembered.
 pub(crate) fn outlives_browser(record: &Record) -> bool {
-    let is_visitors = record.subject().is_none() && record.get(PARENT).is_none();
+    let is_visitors = record.subject().is_none() && !record.is_child();
     (is_visitors && record.get(BROWSER_SESSION).is_none()) || is_remembered(record)
 }
 

@@ -48,6 +48,9 @@ use crate::time::Timestamp;
 pub struct Record(Arc<[u8]>);
 
 impl Record {
+    /// The entry that names the parent of a child session, and who is signed in to the child.
+    pub(crate) const PARENT_ENTRY: &str = "session:within";
+
     /// Checks a stored buffer and takes it as a record.
     ///
     /// # Errors
@@ -211,14 +214,21 @@ impl Record {
         Some((layout::u64_at(&self.0, at), attempt))
     }
 
-    /// Returns whether the session is an anonymous visitor's: nobody has signed in to it, or passed
-    /// the first step of a sign-in. A store that is nearly full refuses new sessions of visitors
+    /// Returns whether the session is a web view or an impersonation. Such a child of another
+    /// session has a signed-in user, but no subject of its own.
+    #[must_use]
+    pub fn is_child(&self) -> bool {
+        self.get(Self::PARENT_ENTRY).is_some()
+    }
+
+    /// Returns whether the session is an anonymous visitor's: nobody has signed in to it or to its
+    /// parent, or passed the first step of a sign-in. A store that is nearly full refuses visitors
     /// first.
     #[must_use]
     #[doc(alias = "is_anonymous")]
     pub fn is_visitors(&self) -> bool {
         let is_signing_in = || self.get(TICKET_ENTRY).or(self.get(PENDING_ENTRY)).is_some();
-        !layout::has_owner(&self.0) && !is_signing_in()
+        !layout::has_owner(&self.0) && !self.is_child() && !is_signing_in()
     }
 
     /// Returns whether the record is nobody's session, but one that `session-core` keeps for
