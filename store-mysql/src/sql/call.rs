@@ -23,6 +23,10 @@ pub(crate) const TIME: &str = "SELECT {time}, {read_only}";
 /// The number of lost connections after which calls fail instead of trying another.
 const MAX_LOST: usize = 10;
 
+/// The most text that travels with a commit. Even with its placeholders filled in, it is far below
+/// the smallest `max_allowed_packet`.
+const MAX_WITH_COMMIT: usize = 64 << 10;
+
 /// A connection for one call.
 pub(crate) struct Call {
     lease: Lease<MySqlDriver>,
@@ -90,9 +94,20 @@ impl Call {
         self.lock = Some((lock.to_owned(), shards));
     }
 
-    /// Adds a statement to those that travel with the commit.
-    pub(super) fn before_commit(&mut self, statement: String) {
+    /// Adds a short statement to those that travel with the commit.
+    pub(super) fn with_commit(&mut self, statement: String) {
         self.with_commit.push(statement);
+    }
+
+    /// Runs a statement with the commit, which saves a round trip, or now if that has no room left.
+    pub(super) async fn before_commit(&mut self, statement: String) -> Result<(), Failure> {
+        let waiting: usize = self.with_commit.iter().map(String::len).sum();
+        if waiting + statement.len() > MAX_WITH_COMMIT {
+            return self.run(&statement).await.map(drop);
+        }
+
+        self.with_commit(statement);
+        Ok(())
     }
 
     /// Runs statements that hold nothing from outside but numbers and hexadecimal literals. Returns

@@ -26,6 +26,9 @@ use crate::sql::call::{Call, TIME, get};
 use crate::sql::driver::MySqlDriver;
 use crate::sql::names::Names;
 
+/// The largest number of notifications in one statement. A revoke can have any number.
+const MAX_NOTIFICATIONS: usize = 4096;
+
 /// The tables, and connections to their server.
 #[derive(Clone, Debug)]
 pub(crate) struct Tables {
@@ -71,8 +74,8 @@ impl Database for Tables {
 
         // Other nodes see only changes, and an `UPDATE` to the same value is none.
         if call.topology().has_other_primaries() {
-            call.before_commit(format!("DELETE FROM {{shards}} WHERE shard IN ({rows})"));
-            call.before_commit(format!("INSERT INTO {{shards}} (shard) VALUES {rows}"));
+            call.with_commit(format!("DELETE FROM {{shards}} WHERE shard IN ({rows})"));
+            call.with_commit(format!("INSERT INTO {{shards}} (shard) VALUES {rows}"));
         }
         Ok(call)
     }
@@ -164,8 +167,7 @@ impl Transaction for Call {
                 let id = hex(&row.id);
                 format!("({id}, NULL, {}, {})", row.expires_at, hex(&row.data))
             });
-            self.before_commit(upsert(&list(values)));
-            return Ok(());
+            return self.before_commit(upsert(&list(values))).await;
         }
 
         // Rows are repeated to fill the batch up to one of a few sizes. The server keeps a
@@ -207,16 +209,17 @@ impl Transaction for Call {
 
     async fn publish(&mut self, items: &[FeedItem]) -> Result<(), Failure> {
         // The columns are `told_at`, `id` and `has_ended`.
-        let items = items.iter().filter_map(|item| match item {
+        let row = |item: &FeedItem| match item {
             FeedItem::Ended(id) => Some(format!("({{time}}, {}, 1)", hex(id.as_bytes()))),
             FeedItem::Renewed(id) => Some(format!("({{time}}, {}, 0)", hex(id.as_bytes()))),
             _ => None,
-        });
+        };
 
-        self.before_commit(format!(
-            "INSERT IGNORE INTO {{news}} VALUES {}",
-            list(items)
-        ));
+        for part in items.chunks(MAX_NOTIFICATIONS) {
+            let rows = list(part.iter().filter_map(row));
+            let insert = format!("INSERT IGNORE INTO {{news}} VALUES {rows}");
+            self.before_commit(insert).await?;
+        }
         Ok(())
     }
 }
