@@ -35,9 +35,9 @@ const MAX_NONCES: usize = 4096;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time for which the server keeps notifications, in milliseconds.
 const RETENTION: i64 = 60_000;
-/// The part of it that a count covers, back from the previous count. No server has removed any of
-/// these notifications yet.
-const COMPLETE: i64 = 45_000;
+/// The age up to which a notification is certainly still in the table: [`RETENTION`], less a
+/// margin. A count looks back this far from the previous one, and a longer pause is a gap.
+const SAFE_AGE: i64 = 45_000;
 /// The time between two counts if nobody waits for an echo.
 const COUNT_INTERVAL: i64 = 5_000;
 /// The time by which a poll goes back beyond the last one.
@@ -176,7 +176,8 @@ struct PollState {
     polled_at: i64,
     /// Its time at the last poll that counted the older notifications.
     counted_at: i64,
-    /// The notifications that were published, since [`COMPLETE`] before that.
+    /// The notifications that readers have been sent, so that none is sent twice. Each count
+    /// compares them with the table, and drops those that it no longer looks back to.
     published: BTreeSet<Notification>,
 }
 
@@ -206,7 +207,7 @@ impl PollState {
 
         // The server may have purged some notifications, or its clock was set back.
         let mut items = Vec::new();
-        if !(since..self.polled_at + COMPLETE).contains(&reply.now) {
+        if !(since..self.polled_at + SAFE_AGE).contains(&reply.now) {
             items.push(FeedItem::Gap);
         }
         self.polled_at = reply.now;
@@ -227,7 +228,7 @@ impl PollState {
     /// Reads the notifications after `since`; also the older ones, if their number differs from
     /// what was published.
     async fn read_with_late_commits(&mut self, since: i64) -> Result<Reply, StoreError> {
-        let oldest = self.counted_at.min(self.polled_at) - COMPLETE;
+        let oldest = self.counted_at.min(self.polled_at) - SAFE_AGE;
         self.published.retain(|(at, ..)| *at > oldest);
 
         let mut reply = self.read(oldest, since).await?;

@@ -4,7 +4,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use session_core::store::database::{Failure, Overtaken};
+use session_core::store::database::Failure;
 use session_core::store::pool::{Lease, Release};
 use session_core::store::{StoreError, Timestamp};
 use sqlx::mysql::MySqlRow;
@@ -15,6 +15,7 @@ use crate::error::{
 };
 use crate::sql::driver::MySqlDriver;
 use crate::sql::names::Names;
+use crate::sql::retry::Retry;
 use crate::sql::topology::Topology;
 
 /// Asks for the time, and whether the server is read-only.
@@ -139,13 +140,12 @@ impl Call {
         self.time(rows.first())
     }
 
-    /// Reads the reply to [`TIME`]. If the server has become read-only, the connection is closed:
-    /// a new one may lead to the server that has taken over.
+    /// Reads the reply to [`TIME`]. If the server has become read-only, the connection is closed.
     pub(crate) fn time(&mut self, row: Option<&MySqlRow>) -> Result<Timestamp, Failure> {
         let row = row.ok_or("the server did not return the time")?;
         if get::<i64>(row, 1)? != 0 && !self.is_read_only() {
             self.lease.release = Release::Close;
-            return Err(Overtaken.into());
+            return Err(Retry::WriteRefused.into());
         }
         Ok(Timestamp::from_millis(get::<i64>(row, 0)?.try_into()?))
     }
@@ -160,11 +160,9 @@ impl Call {
 
         match done {
             Ok(done) => Ok(done.rows_affected()),
-            // Without its commit, a transaction has no effect.
-            Err(_) if self.is_in_transaction => Err(Overtaken.into()),
-            // A new connection may lead to the server that has taken over.
-            Err(error) if number(&error).is_some_and(|it| TAKES_NO_WRITES.contains(&it)) => {
-                Err(Overtaken.into())
+            Err(_) if self.is_in_transaction => Err(Retry::NothingCommitted.into()),
+            Err(error) if number(&error).is_some_and(|code| TAKES_NO_WRITES.contains(&code)) => {
+                Err(Retry::WriteRefused.into())
             }
             Err(error) => Err(self.commit_failure(error).await),
         }
@@ -194,7 +192,7 @@ impl Call {
             Ok(_) => Ok(()),
             Err(error) if is_write_refused(&error) && self.is_reused() => {
                 self.lease.pool().close_idle();
-                Err(Overtaken.into())
+                Err(Retry::WriteRefused.into())
             }
             Err(error) => Err(self.commit_failure(error).await),
         }
@@ -213,7 +211,7 @@ impl Call {
         // Galera may report the same conflict once more, to the next statement.
         for _ in 0..2 {
             if self.send_all(&["ROLLBACK", check]).await.is_ok() {
-                return Overtaken.into();
+                return Retry::Conflict.into();
             }
         }
         store_error(error).into()
@@ -266,7 +264,7 @@ impl Call {
             }
 
             self.lease.pool().close_idle();
-            Overtaken.into()
+            Retry::StaleConnection.into()
         })
     }
 

@@ -1,8 +1,7 @@
 //! The database operations of the store.
 //!
-//! `DatabaseStore` of `session-core` builds the store on these operations. `Overtaken` tells it
-//! that nothing was applied and it may try again, so it stands for a stale connection as well as
-//! for a conflict. `Names::text` fills in placeholders such as `{records}`.
+//! `DatabaseStore` of `session-core` builds the store on these operations. `Names::text` fills in
+//! placeholders such as `{records}`.
 //!
 //! A session's data is bound to its statement. Everything else is written into it, as numbers and
 //! hexadecimal literals, so that several statements travel together.
@@ -14,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
-use session_core::store::database::{Database, Failure, Overtaken, Row, Select, Swap, Transaction};
+use session_core::store::database::{Database, Failure, Row, Select, Swap, Transaction};
 use session_core::store::feed::FeedItem;
 use session_core::store::pool::{Pool, Purpose};
 use session_core::store::wait::Deadline;
@@ -25,6 +24,7 @@ use sqlx::mysql::MySqlRow;
 use crate::sql::call::{Call, TIME, get};
 use crate::sql::driver::MySqlDriver;
 use crate::sql::names::Names;
+use crate::sql::retry::Retry;
 
 /// The largest number of notifications in one statement. A revoke can have any number.
 const MAX_NOTIFICATIONS: usize = 4096;
@@ -89,8 +89,9 @@ impl Database for Tables {
     }
 
     async fn swap(&self, rows: &[Swap]) -> Result<bool, Failure> {
-        // After `Overtaken`, the caller falls back to a transaction, which reports the cause.
-        let mut call = self.acquire(Purpose::Change).await.map_err(|_| Overtaken)?;
+        // The caller's next attempt is a transaction.
+        let retry = |_: Failure| Retry::NothingCommitted;
+        let mut call = self.acquire(Purpose::Change).await.map_err(retry)?;
 
         // `ELT(FIELD(id, ids), values)` picks the value that belongs to a row. The first 64 bytes
         // of the data differ after every change, so they show whether the caller's copy is current.
@@ -113,7 +114,7 @@ impl Database for Tables {
         // The server says how many rows it changed, but not which. So several are changed in a
         // transaction.
         if rows.len() > 1 {
-            call.begin().await.map_err(|_| Overtaken)?;
+            call.begin().await.map_err(retry)?;
         }
 
         let is_whole = call.update(swap).await? == u64::try_from(rows.len())?;
@@ -121,7 +122,7 @@ impl Database for Tables {
             call.end("COMMIT").await?;
         } else {
             // If this fails, the connection is closed, which has the same effect.
-            call.end("ROLLBACK").await.map_err(|_| Overtaken)?;
+            call.end("ROLLBACK").await.map_err(retry)?;
         }
         Ok(is_whole)
     }
@@ -194,11 +195,11 @@ impl Transaction for Call {
     }
 
     async fn commit(self) -> Result<(), Failure> {
-        // If there are no changes, the caller ignores every error but `Overtaken`. Yet only the
+        // If there are no changes, the caller ignores every error but a `Retry`. Yet only the
         // commit shows that no other node has changed the shards.
         let must_confirm = self.topology().has_other_primaries() && !self.has_changes;
         match self.end("COMMIT").await {
-            Err(_) if must_confirm => Err(Overtaken.into()),
+            Err(_) if must_confirm => Err(Retry::NothingCommitted.into()),
             ended => ended,
         }
     }

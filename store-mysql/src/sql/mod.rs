@@ -6,4 +6,5 @@ pub(crate) mod database;
 pub(crate) mod driver;
 pub(crate) mod migrate;
 pub(crate) mod names;
+mod retry;
 pub(crate) mod topology;
