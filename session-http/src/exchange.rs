@@ -118,8 +118,8 @@ impl<'t> Exchange<'t> {
             warning::of_implied_csrf_check();
         }
 
-        // An access token from before a key rotation looks like another issuer's, and does not
-        // exempt its request from the check. A 401 makes the API client fetch a new one.
+        // An access token from before the issuer was renamed looks like somebody else's, and does
+        // not exempt its request from the check. A 401 makes the API client fetch a new one.
         let is_unproven = is_cross_origin && self.verdict == OriginVerdict::NeedsCsrfToken;
         match self.credential {
             Some(Err(_)) if is_unproven => Problem::TOKEN_INVALID,

@@ -45,8 +45,8 @@ fn text<'a>(mut values: impl Iterator<Item = &'a [u8]>) -> Option<&'a str> {
 }
 
 /// Reads the token of a request, and what it presents to the sessions. One of ours that is refused
-/// opens no session, whatever cookie comes with it. A token of another issuer presents nothing: the
-/// cookie counts.
+/// opens no session, whatever cookie comes with it, even if its key is unknown here. A token of
+/// another issuer presents nothing: the cookie counts.
 pub(crate) fn read(tokens: &Tokens, head: &Head) -> Option<(Credential, Option<Presented>)> {
     let text = text(head.all(Name::Authorization))?;
 
@@ -54,7 +54,7 @@ pub(crate) fn read(tokens: &Tokens, head: &Head) -> Option<(Credential, Option<P
         Ok((token, presented)) => Some((Ok(token), Some(presented))),
         Err(reason) => {
             tracing::debug!(%reason, "an access token is refused");
-            let is_ours = !reason.is_foreign();
+            let is_ours = !reason.is_foreign() || tokens.claims_to_be_ours(text);
             let presented = is_ours.then(|| Presented::nothing().without_answer(true));
             Some((Err(reason), presented))
         }

@@ -84,6 +84,21 @@ impl Audience<'_> {
     }
 }
 
+/// Returns whether a payload names this issuer and this audience. Anybody can write such a payload,
+/// so the answer is never a reason to accept a token.
+pub(crate) fn is_addressed(payload: &[u8], issuer: &str, audience: &str) -> bool {
+    #[derive(Deserialize)]
+    struct Address<'a> {
+        #[serde(borrow)]
+        iss: Cow<'a, str>,
+        #[serde(borrow)]
+        aud: Audience<'a>,
+    }
+
+    serde_json::from_slice::<Object<Address<'_>>>(payload)
+        .is_ok_and(|Object(address)| address.iss == issuer && address.aud.has(audience))
+}
+
 /// An access token whose signature and claims have been checked. Only a
 /// [`Verifier`](crate::Verifier) creates one.
 #[derive(Clone)]

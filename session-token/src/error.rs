@@ -69,7 +69,8 @@ pub enum InvalidToken {
 
 impl InvalidToken {
     /// Returns `true` if nothing shows that this issuer made the token. It may be meant for
-    /// somebody else, such as a proxy in front of the application.
+    /// somebody else, such as a proxy in front of the application, or be of a key that was dropped:
+    /// [`Tokens::claims_to_be_ours`](crate::Tokens::claims_to_be_ours) tells these apart.
     #[must_use]
     pub const fn is_foreign(self) -> bool {
         matches!(

@@ -41,7 +41,7 @@ impl<'a> Compact<'a> {
         })
     }
 
-    /// Returns the decoded payload. Use it only after the signature has been checked.
+    /// Returns the decoded payload. Trust it only after the signature has been checked.
     pub(crate) fn payload(&self) -> Result<Vec<u8>, InvalidToken> {
         decode(self.payload)
     }

@@ -311,6 +311,14 @@ impl Tokens {
         Ok((token, presented))
     }
 
+    /// Returns whether an access token names this application as its issuer and its audience, as
+    /// one does whose key was dropped. The signature is not checked, so use this only to decide how
+    /// to refuse a token.
+    #[must_use]
+    pub fn claims_to_be_ours(&self, access_token: &str) -> bool {
+        self.shared.verifier.is_addressed_by(access_token)
+    }
+
     pub(crate) fn open(&self, presented: Presented) -> SessionHandle {
         self.sessions.open(presented)
     }

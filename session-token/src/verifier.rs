@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use session_core::Timestamp;
 
-use crate::access::AccessToken;
+use crate::access::{self, AccessToken};
 #[cfg(feature = "public-keys")]
 use crate::error::InvalidKey;
 use crate::error::InvalidToken;
@@ -66,6 +66,19 @@ impl Verifier {
     /// An [`InvalidToken`] that says what is wrong: for logs, not for the client.
     pub fn verify(&self, token: &str, now: Timestamp) -> Result<AccessToken, InvalidToken> {
         self.read(token)?.valid_at(now)
+    }
+
+    /// Returns whether a text claims to be one of the access tokens that this verifier checks. Its
+    /// signature is not checked.
+    pub(crate) fn is_addressed_by(&self, token: &str) -> bool {
+        let Ok(parts) = Compact::split(token) else {
+            return false;
+        };
+
+        let is_addressed =
+            |payload: Vec<u8>| access::is_addressed(&payload, &self.issuer, &self.audience);
+        Header::read(parts.header).is_ok_and(|header| header.is_of_access_token())
+            && parts.payload().is_ok_and(is_addressed)
     }
 
     /// Checks everything but the lifetime of a token.
