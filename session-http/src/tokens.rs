@@ -128,7 +128,15 @@ impl Exchange<'_> {
         }
 
         // If no token is to blame, only say that one would be accepted.
-        if self.credential().is_none() || (!is_by_token && commit.is_signed_in) {
+        let may_be_to_blame = match self.credential() {
+            None => false,
+            // A handler that never asked for the session has refused something else, such as a
+            // password. An extractor that refuses the token's claims sets its own challenge.
+            Some(Ok(_)) => commit.was_used,
+            // Beside a cookie that works, the token is somebody else's.
+            Some(Err(_)) => is_by_token || !commit.is_signed_in,
+        };
+        if !may_be_to_blame {
             let mut challenges = headers.get_all(WWW_AUTHENTICATE).into_iter();
             if !challenges.any(|challenge| challenge.as_bytes().starts_with(MISSING.as_bytes())) {
                 headers.append(WWW_AUTHENTICATE, HeaderValue::from_static(MISSING));
