@@ -9,6 +9,7 @@ use session_core::{ErrorKind, SessionError};
 
 use crate::error::TokenError;
 use crate::tokens::{TokenResponse, Tokens};
+use crate::warning;
 
 /// The response to a form. Send it with `Cache-Control: no-store`.
 #[derive(Clone, PartialEq, Eq)]
@@ -55,9 +56,8 @@ impl FormAnswer {
             return Self::refused("invalid_request");
         }
 
-        let description = "send a form (application/x-www-form-urlencoded), not JSON";
-        tracing::warn!("a request to refresh or revoke a token was refused: {description}");
-        Self::explained("invalid_request", description)
+        warning::of_json();
+        Self::explained("invalid_request", warning::SEND_A_FORM)
     }
 
     pub(crate) fn unavailable(retry_after: Duration) -> Self {
@@ -127,12 +127,10 @@ impl Tokens {
         }
 
         let token = only(form, "refresh_token")?.ok_or_else(missing)?;
-        if only(form, "client_id")?.is_some_and(|client| client != self.shared.client) {
-            tracing::warn!(
-                expected = self.shared.client,
-                "a refresh was refused because of its `client_id`: name the client with \
-                 `TokensBuilder::client`"
-            );
+        if let Some(client) = only(form, "client_id")?
+            && !self.shared.client_names().any(|name| name == client)
+        {
+            warning::of_another_client(&self.shared.client);
             let description = "client_id is not the client that this server issues tokens to";
             return Err(FormAnswer::explained("invalid_grant", description));
         }

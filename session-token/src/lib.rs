@@ -68,6 +68,7 @@ mod refresh;
 mod replace;
 mod tokens;
 mod verifier;
+mod warning;
 
 pub use access::AccessToken;
 pub use error::{InvalidKey, InvalidToken, InvalidTokens, TokenError};

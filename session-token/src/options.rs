@@ -12,6 +12,7 @@ use crate::error::InvalidTokens;
 use crate::key::{Secret, Signer, VerifyingKey};
 use crate::tokens::{Shared, Tokens};
 use crate::verifier::Verifier;
+use crate::warning;
 
 /// The default time in which a used refresh token can be repeated, unless tokens are short-lived.
 const WINDOW: Duration = Duration::from_secs(30);
@@ -23,6 +24,7 @@ pub struct TokensBuilder {
     issuer: String,
     audience: Option<String>,
     client: String,
+    accepted_clients: Vec<String>,
     claims: Claims,
     life: Duration,
     window: Option<Duration>,
@@ -40,6 +42,7 @@ impl TokensBuilder {
             issuer,
             audience: None,
             client: "app".to_owned(),
+            accepted_clients: Vec::new(),
             claims: Claims::default(),
             life: Duration::from_secs(600),
             window: None,
@@ -74,7 +77,8 @@ impl TokensBuilder {
     }
 
     /// Sets the lifetime of an access token. The default is 10 minutes. A random part of it, up to
-    /// a fifth, is cut off, so that nobody can predict when a client will refresh.
+    /// a fifth, is cut off, so that nobody can predict when a client will refresh. A lifetime
+    /// below the default also shortens the [`window`](Self::window).
     #[must_use]
     #[doc(alias = "lifetime", alias = "ttl")]
     pub const fn life(mut self, life: Duration) -> Self {
@@ -113,12 +117,24 @@ impl TokensBuilder {
     }
 
     /// Sets the client that the tokens are issued to. The default is `app`. No other client can use
-    /// its refresh tokens: a refresh with another `client_id` is refused, and a new name makes all
-    /// earlier refresh tokens invalid.
+    /// its refresh tokens: a refresh with another `client_id` is refused. To rename a client that
+    /// has tokens, see [`accept_client`](Self::accept_client).
     #[must_use]
     #[doc(alias = "client_id")]
     pub fn client(mut self, name: impl Into<String>) -> Self {
         self.client = name.into();
+        self
+    }
+
+    /// Also accepts this `client_id`, and the refresh tokens that were issued to it: the client's
+    /// previous name, or its next one. Their successors are issued to the [`client`](Self::client).
+    ///
+    /// Rename a client as you replace a secret: all servers first accept the new name, and then
+    /// use it while they accept the old one. Sessions from before keep their timeouts, even if you
+    /// shorten the defaults.
+    #[must_use]
+    pub fn accept_client(mut self, name: impl Into<String>) -> Self {
+        self.accepted_clients.push(name.into());
         self
     }
 
@@ -157,6 +173,7 @@ impl TokensBuilder {
         let audience = self.audience.unwrap_or_else(|| self.issuer.clone());
         if [&self.issuer, &audience, &self.client]
             .into_iter()
+            .chain(&self.accepted_clients)
             .any(String::is_empty)
         {
             return Err(InvalidTokens::Empty);
@@ -173,6 +190,9 @@ impl TokensBuilder {
         let window = self.window.unwrap_or(WINDOW.min(longest));
         if window > longest {
             return Err(InvalidTokens::Window);
+        }
+        if self.window.is_none() && window < WINDOW && !self.forgive {
+            warning::of_short_window(window);
         }
 
         let signing = self.signer.verifying_key();
@@ -194,6 +214,7 @@ impl TokensBuilder {
                 issuer: self.issuer,
                 audience,
                 client: self.client,
+                accepted_clients: self.accepted_clients,
                 claims: self.claims,
                 life: self.life,
                 repeats: Repeats {

@@ -34,13 +34,14 @@ impl RefreshToken {
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
+    /// Returns whether a text looks like a refresh token, whoever signed it.
+    pub(crate) fn is_well_formed(text: &str) -> bool {
+        bytes_of(text).is_some()
+    }
+
     /// Returns the token if one of the secrets signed it for this client.
     pub(crate) fn decode(text: &str, secrets: &[Secret], client: &str) -> Option<Self> {
-        if text.len() != TEXT {
-            return None;
-        }
-
-        let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
+        let bytes = bytes_of(text)?;
         let (plain, signed) = bytes.split_at_checked(PLAIN)?;
         let is_signed = |secret| bool::from(mac(secret, plain, client).as_slice().ct_eq(signed));
         if !secrets.iter().any(is_signed) {
@@ -53,6 +54,13 @@ impl RefreshToken {
             number: u32::from_be_bytes(number.try_into().ok()?),
         })
     }
+}
+
+fn bytes_of(text: &str) -> Option<Vec<u8>> {
+    if text.len() != TEXT {
+        return None;
+    }
+    URL_SAFE_NO_PAD.decode(text).ok()
 }
 
 /// Computes the MAC. No access token begins with this prefix, so a MAC of one kind never fits the

@@ -96,10 +96,10 @@ impl Tokens {
         refresh_token: &str,
     ) -> Result<(), TokenError> {
         let id = session.id().await?;
-        let token = self
-            .read_refresh(refresh_token)
-            .filter(|token| Some(token.session) == id)
-            .ok_or(TokenError::InvalidGrant)?;
+        let token = self.require_refresh(refresh_token)?;
+        if Some(token.session) != id {
+            return Err(TokenError::InvalidGrant);
+        }
 
         // A second handle, as a refresh would open it. `past_copies` bypasses stale caches.
         let holder = self.open(Self::presenting_refresh(token).past_copies(true));

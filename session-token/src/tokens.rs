@@ -25,6 +25,7 @@ use crate::key::{Secret, Signer};
 use crate::options::TokensBuilder;
 use crate::refresh::RefreshToken;
 use crate::verifier::Verifier;
+use crate::warning;
 
 /// The tokens of one application. Clones are cheap and share everything.
 ///
@@ -49,6 +50,8 @@ pub(crate) struct Shared {
     pub(crate) issuer: String,
     pub(crate) audience: String,
     pub(crate) client: String,
+    /// The client's previous or next names.
+    pub(crate) accepted_clients: Vec<String>,
     pub(crate) claims: Claims,
     pub(crate) life: Duration,
     pub(crate) repeats: Repeats,
@@ -58,6 +61,14 @@ pub(crate) struct Shared {
     pub(crate) header: String,
     pub(crate) verifier: Verifier,
     pub(crate) key_set: String,
+}
+
+impl Shared {
+    /// Returns the names under which the client's refresh tokens are accepted.
+    pub(crate) fn client_names(&self) -> impl Iterator<Item = &str> {
+        let names = std::iter::once(&self.client).chain(&self.accepted_clients);
+        names.map(String::as_str)
+    }
 }
 
 /// The tokens for a client, in the form of the response (RFC 6749, 5.1). `Debug` shows neither
@@ -171,9 +182,7 @@ impl Tokens {
     /// client can try again with the same token.
     #[doc(alias = "exchange", alias = "refresh token rotation")]
     pub async fn refresh(&self, refresh_token: &str) -> Result<TokenResponse, TokenError> {
-        let token = self
-            .read_refresh(refresh_token)
-            .ok_or(TokenError::InvalidGrant)?;
+        let token = self.require_refresh(refresh_token)?;
         let session = self.open(Self::presenting_refresh(token));
 
         // Try `claims_from` before the token is spent: a bug in it must not sign the client out.
@@ -211,9 +220,7 @@ impl Tokens {
     /// [`TokenError::InvalidGrant`] if the token is not the client's newest refresh token; the
     /// store's failure.
     pub async fn web_view_code(&self, refresh_token: &str) -> Result<String, TokenError> {
-        let token = self
-            .read_refresh(refresh_token)
-            .ok_or(TokenError::InvalidGrant)?;
+        let token = self.require_refresh(refresh_token)?;
         let session = self.open(Self::presenting_refresh(token).past_copies(true));
 
         if token.number < session.number().await.map_err(refused)? {
@@ -229,7 +236,7 @@ impl Tokens {
     ///
     /// The store's failure: the session may still be live.
     pub async fn revoke(&self, token: &str) -> Result<(), TokenError> {
-        let refresh = self.read_refresh(token).map(|token| token.session);
+        let refresh = self.require_refresh(token).ok().map(|token| token.session);
         let access = || self.shared.verifier.read(token).ok();
         let id = refresh.or_else(|| access().map(|token| token.session()));
 
@@ -304,7 +311,12 @@ impl Tokens {
     ///
     /// As [`Tokens::verify`].
     pub fn read(&self, access_token: &str) -> Result<(AccessToken, Presented), InvalidToken> {
-        let token = self.verify(access_token)?;
+        let token = self.verify(access_token).inspect_err(|reason| {
+            if reason.is_foreign() && self.claims_to_be_ours(access_token) {
+                warning::of_another_key();
+            }
+        })?;
+
         let presented = Self::presenting(token.session())
             .with_generation(token.generation)
             .with_confirmed_at(token.confirmed_at);
@@ -336,7 +348,19 @@ impl Tokens {
     }
 
     pub(crate) fn read_refresh(&self, token: &str) -> Option<RefreshToken> {
-        RefreshToken::decode(token, &self.shared.secrets, &self.shared.client)
+        let mut names = self.shared.client_names();
+        names.find_map(|client| RefreshToken::decode(token, &self.shared.secrets, client))
+    }
+
+    /// Reads a refresh token that a client wants to use. One that another secret may have signed is
+    /// reported: a server with the wrong secret has no other symptom than clients that sign in.
+    pub(crate) fn require_refresh(&self, text: &str) -> Result<RefreshToken, TokenError> {
+        let token = self.read_refresh(text);
+        if token.is_none() && RefreshToken::is_well_formed(text) {
+            warning::of_another_secret();
+            self.sessions.report_unknown_token();
+        }
+        token.ok_or(TokenError::InvalidGrant)
     }
 
     /// Makes an access token and, if there is a `number`, a refresh token.

@@ -291,6 +291,12 @@ impl Sessions {
         });
     }
 
+    /// Reports a token that was refused before a session was looked for. For `session-token`.
+    #[doc(hidden)]
+    pub fn report_unknown_token(&self) {
+        self.report(EventKind::UnknownToken, None, None);
+    }
+
     /// Reports what happened to a session whose record is known.
     pub(crate) fn report_for_record(&self, kind: EventKind, id: SessionId, record: &Record) {
         self.publish(&self.event(kind, Some(id), Some(record)));

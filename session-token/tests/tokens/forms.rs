@@ -2,9 +2,10 @@
 
 use serde_json::{Value, json};
 use session_core::JsonText;
+use session_token::Tokens;
 use test_intercept::{Fault, Verb};
 
-use crate::support::{World, refresh_form, refresh_of};
+use crate::support::{ISSUER, SECRET, World, refresh_form, refresh_of, secret};
 
 #[tokio::test]
 async fn a_form_refreshes() {
@@ -63,6 +64,32 @@ async fn what_is_wrong_with_a_form_is_said_in_the_words_of_rfc_6749() {
     }
     let answer = world.tokens.answer_refresh(&[0xff; 100]).await;
     assert_eq!(answer.status, 400);
+}
+
+#[tokio::test]
+async fn a_client_is_renamed_without_a_refused_token() {
+    let before = World::with(|tokens| tokens.accept_client("my-phone"));
+    let renamed = || {
+        let sessions = before.tokens.sessions().clone();
+        Tokens::builder(sessions, ISSUER, secret(SECRET)).client("my-phone")
+    };
+    let after = renamed().accept_client("app").build().unwrap();
+
+    // While the servers restart, a phone's refreshes go to both.
+    let mut token = refresh_of(&before.sign_in().await).to_owned();
+    for client in ["app", "", "my-phone"] {
+        for server in [&before.tokens, &after] {
+            let form = format!("grant_type=refresh_token&client_id={client}&refresh_token={token}");
+            let answer = server.answer_refresh(form.as_bytes()).await;
+            assert_eq!(answer.status, 200, "{client}");
+            let body: Value = serde_json::from_str(&answer.body).unwrap();
+            token = body["refresh_token"].as_str().unwrap().to_owned();
+        }
+    }
+
+    let form = format!("grant_type=refresh_token&client_id=tv&refresh_token={token}");
+    assert_eq!(after.answer_refresh(form.as_bytes()).await.status, 400);
+    renamed().build().unwrap().refresh(&token).await.unwrap();
 }
 
 #[tokio::test]
