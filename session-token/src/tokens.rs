@@ -458,7 +458,7 @@ impl Tokens {
         let [.., high, low] = *id.as_bytes();
         // In 65,536ths.
         let fraction = u32::from(u16::from_be_bytes([high, low]));
-        let jitter = self.shared.life / 5 * fraction / (1 << 16);
+        let jitter = self.shared.life / 5 / (1 << 16) * fraction;
         (URL_SAFE_NO_PAD.encode(id.as_bytes()), jitter)
     }
 }
