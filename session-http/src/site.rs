@@ -143,13 +143,21 @@ impl Site {
     }
 
     /// Returns the absolute address of a route, for a redirect or a link in a mail. `"/"` gives
-    /// the site's own address.
+    /// the site's own address, and so does `"/?welcome=1"`, with that query.
     #[must_use]
     pub fn url(&self, route: &str) -> String {
-        match route.trim_start_matches('/') {
-            "" => format!("{}{}", self.origin, self.home),
-            route => format!("{}{}/{route}", self.origin, self.base_path()),
+        let route = format!("/{}", route.trim_start_matches('/'));
+        match self.start_page(&route) {
+            Some(page) => format!("{}{page}", self.origin),
+            None => format!("{}{}{route}", self.origin, self.base_path()),
         }
+    }
+
+    /// Returns the path, query and fragment of `route` in a browser, if its own path is `/`.
+    pub(crate) fn start_page(&self, route: &str) -> Option<String> {
+        let rest = route.strip_prefix('/')?;
+        let is_start_page = rest.is_empty() || rest.starts_with(['?', '#']);
+        is_start_page.then(|| format!("{}{rest}", self.home))
     }
 
     pub(crate) fn origin(&self) -> &str {

@@ -41,8 +41,12 @@ fn of_page<'a>(base_path: &str, page: &'a str) -> Cow<'a, str> {
 impl Transport {
     /// Returns the address in a browser of a page that the application names.
     pub(crate) fn page_in_browser<'a>(&self, head: &Head, page: &'a str) -> Cow<'a, str> {
-        match self.stripped_path(head) {
-            Some(stripped) => of_page(&stripped, page),
+        if let Some(stripped) = self.stripped_path(head) {
+            return of_page(&stripped, page);
+        }
+
+        match self.site().and_then(|site| site.start_page(page)) {
+            Some(start_page) => Cow::Owned(start_page),
             None => of_page(self.site_path(), page),
         }
     }

@@ -82,7 +82,7 @@ impl SignInPage {
         let head = &Head::from(head);
         let return_to = return_url(transport, head, target);
         let page = transport.page_in_browser(head, &self.0);
-        let is_own_page = transport.in_browser(head, head.path()) == page;
+        let is_own_page = head.path() == self.0 || transport.in_browser(head, head.path()) == page;
 
         // A script of another origin would look for a path on its own host.
         let page = match &return_to {
