@@ -1,10 +1,13 @@
-//! The result of token introspection.
+//! Token introspection (RFC 7662).
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 use session_core::{SessionId, Timestamp};
 
 use crate::access::AccessToken;
+use crate::error::TokenError;
+use crate::refresh::RefreshToken;
+use crate::tokens::Tokens;
 
 /// The state of a token, and its claims if it is valid: the document of RFC 7662, 2.2.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -57,5 +60,48 @@ impl Introspection {
     #[must_use]
     pub fn subject(&self) -> Option<&str> {
         self.0.get("sub")?.as_str()
+    }
+}
+
+impl Tokens {
+    /// Returns whether a token of either kind is valid at this moment, and its claims (RFC 7662).
+    /// The application decides who may ask.
+    ///
+    /// # Errors
+    ///
+    /// The store's failure to load.
+    pub async fn introspect(&self, token: &str) -> Result<Introspection, TokenError> {
+        if let Some(token) = self.read_refresh(token) {
+            return self.introspect_refresh(token).await;
+        }
+
+        let Ok((token, presented)) = self.read(token) else {
+            return Ok(Introspection::inactive());
+        };
+
+        let session = self.open(presented.past_copies(true));
+        Ok(match session.subject().await? {
+            Some(_) => Introspection::of_access(&token),
+            None => Introspection::inactive(),
+        })
+    }
+
+    async fn introspect_refresh(&self, token: RefreshToken) -> Result<Introspection, TokenError> {
+        let session = self.open(Self::presenting_refresh(token).past_copies(true));
+        let Some(record) = session.record().await? else {
+            return Ok(Introspection::inactive());
+        };
+
+        let is_unspent = token.number >= session.number().await?;
+        Ok(match record.subject() {
+            Some(subject) if is_unspent => Introspection::of_refresh(
+                &self.shared.issuer,
+                &self.shared.client,
+                subject,
+                token.session,
+                record.expires_at(),
+            ),
+            _ => Introspection::inactive(),
+        })
     }
 }

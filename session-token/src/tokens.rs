@@ -19,7 +19,6 @@ use session_core::{Client, SessionError, SessionHandle, SessionId, Sessions, Tim
 use crate::access::{AccessToken, NewClaims};
 use crate::claims::Claims;
 use crate::error::{InvalidToken, TokenError};
-use crate::introspection::Introspection;
 use crate::jws::MAX_BYTES;
 use crate::key::{Secret, Signer};
 use crate::options::TokensBuilder;
@@ -246,47 +245,6 @@ impl Tokens {
         Ok(())
     }
 
-    /// Returns whether a token of either kind is valid at this moment, and its claims (RFC 7662).
-    /// The application decides who may ask.
-    ///
-    /// # Errors
-    ///
-    /// The store's failure to load.
-    pub async fn introspect(&self, token: &str) -> Result<Introspection, TokenError> {
-        if let Some(token) = self.read_refresh(token) {
-            return self.introspect_refresh(token).await;
-        }
-
-        let Ok((token, presented)) = self.read(token) else {
-            return Ok(Introspection::inactive());
-        };
-
-        let session = self.open(presented.past_copies(true));
-        Ok(match session.subject().await? {
-            Some(_) => Introspection::of_access(&token),
-            None => Introspection::inactive(),
-        })
-    }
-
-    async fn introspect_refresh(&self, token: RefreshToken) -> Result<Introspection, TokenError> {
-        let session = self.open(Self::presenting_refresh(token).past_copies(true));
-        let Some(record) = session.record().await? else {
-            return Ok(Introspection::inactive());
-        };
-
-        let is_unspent = token.number >= session.number().await?;
-        Ok(match record.subject() {
-            Some(subject) if is_unspent => Introspection::of_refresh(
-                &self.shared.issuer,
-                &self.shared.client,
-                subject,
-                token.session,
-                record.expires_at(),
-            ),
-            _ => Introspection::inactive(),
-        })
-    }
-
     /// Checks the signature, the claims and the lifetime of an access token, but not whether its
     /// session is still live.
     ///
@@ -353,7 +311,7 @@ impl Tokens {
     }
 
     /// Reads a refresh token that a client wants to use. One that another secret may have signed is
-    /// reported: a server with the wrong secret has no other symptom than clients that sign in.
+    /// reported: a server with the wrong secret would otherwise sign clients out without a trace.
     pub(crate) fn require_refresh(&self, text: &str) -> Result<RefreshToken, TokenError> {
         let token = self.read_refresh(text);
         if token.is_none() && RefreshToken::is_well_formed(text) {
