@@ -12,7 +12,6 @@ use crate::error::InvalidTokens;
 use crate::key::{Secret, Signer, VerifyingKey};
 use crate::tokens::{Shared, Tokens};
 use crate::verifier::Verifier;
-use crate::warning;
 
 /// The default time in which a used refresh token can be repeated, unless tokens are short-lived.
 const WINDOW: Duration = Duration::from_secs(30);
@@ -191,9 +190,6 @@ impl TokensBuilder {
         if window > longest {
             return Err(InvalidTokens::Window);
         }
-        if self.window.is_none() && window < WINDOW && !self.forgive {
-            warning::of_short_window(window);
-        }
 
         let signing = self.signer.verifying_key();
         let keys = verifying_keys(&self.secrets, &signing, self.published)?;
@@ -217,6 +213,7 @@ impl TokensBuilder {
                 accepted_clients: self.accepted_clients,
                 claims: self.claims,
                 life: self.life,
+                is_window_shortened: self.window.is_none() && window < WINDOW,
                 repeats: Repeats {
                     window,
                     forgive: self.forgive,

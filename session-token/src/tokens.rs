@@ -54,6 +54,8 @@ pub(crate) struct Shared {
     pub(crate) claims: Claims,
     pub(crate) life: Duration,
     pub(crate) repeats: Repeats,
+    /// `true` if a short `life` has cut the default window, which the application may not know.
+    pub(crate) is_window_shortened: bool,
     pub(crate) secrets: Vec<Secret>,
     pub(crate) signer: Signer,
     /// The encoded header of the signer's tokens.
@@ -152,6 +154,10 @@ impl Tokens {
         let record = session.record().await?;
         if record.is_none_or(|record| record.subject().is_none()) {
             return Err(SessionError::NotSignedIn.into());
+        }
+
+        if self.shared.is_window_shortened && !self.shared.repeats.forgive {
+            warning::of_short_window(self.shared.repeats.window);
         }
 
         let response = self.response(session, generation, Some(number)).await?;

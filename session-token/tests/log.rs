@@ -69,8 +69,11 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
     let other_server = builder(OTHER).build().unwrap();
 
     let brief = || builder(SECRET).life(Duration::from_secs(60));
-    brief().forgive_lost_answers().build().unwrap();
-    brief().window(Duration::from_secs(3)).build().unwrap();
+    let window = Duration::from_secs(3);
+    for aware in [brief().forgive_lost_answers(), brief().window(window)] {
+        phone(&aware.build().unwrap(), Some(Timeouts::default())).await;
+    }
+    let brief = brief().build().unwrap();
 
     // Texts that no server has issued say nothing about the secret.
     tokens.refresh("null").await.unwrap_err();
@@ -101,7 +104,7 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
         let named = b"grant_type=refresh_token&refresh_token=x&client_id=my-phone";
         tokens.answer_refresh(named).await;
         tokens.answer_refresh(b"{}").await;
-        brief().build().unwrap();
+        phone(&brief, None).await;
     }
 
     let log = log.0.lock().unwrap();
