@@ -27,7 +27,7 @@ groups:
           unless sum by (job) (rate(session_events_total{event="unknown_token"}[5m]))
           < 5 * sum by (job) (rate(session_events_total{event="unknown_token"}[1h] offset 5m))
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.job }} gets far more unknown cookies than usual"}
+        annotations: {summary: "{{ $labels.job }} gets far more unknown cookies or tokens than usual"}
 
       - alert: SessionTheftSuspected
         expr: >
