@@ -94,8 +94,10 @@ pub enum InvalidKey {
     Weak,
     /// The text is not a private key in PEM, or the key is encrypted or of an unsupported kind.
     #[error(
-        "this is not a private key that can sign tokens: EC (P-256), Ed25519 or RSA (2048 bits or more), in \
-         PEM and not encrypted. `openssl pkey -in FILE` decrypts one"
+        "this is not a private key that can sign tokens: EC (P-256), Ed25519 or RSA (2048 bits or \
+         more), in PEM and not encrypted. `openssl pkey -in FILE` decrypts one, or converts it \
+         from DER. Instead of an OpenSSH key or a JWK, make one with `openssl genpkey -algorithm \
+         EC -pkeyopt ec_paramgen_curve:P-256`"
     )]
     Pem,
     /// The text is not a JSON Web Key, or not a set of them (RFC 7517).
@@ -137,7 +139,10 @@ pub enum InvalidTokens {
     Life,
     /// The window in which a refresh token can be repeated is longer than a twentieth of an access
     /// token's lifetime.
-    #[error("the window for repeats must be at most a twentieth of an access token's life")]
+    #[error(
+        "the window for repeats must be at most a twentieth of an access token's life: lengthen \
+         `life`, or call `forgive_lost_answers` instead"
+    )]
     Window,
     /// Two public keys have the same `kid`.
     #[error("the same key was given twice")]

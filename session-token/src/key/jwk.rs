@@ -199,6 +199,13 @@ const fn rsa(algorithm: Algorithm) -> Option<&'static RsaParameters> {
     }
 }
 
+/// Parses a JSON object. It may come from a file that begins with a byte-order mark.
+fn parse<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, InvalidKey> {
+    let text = text.trim_start_matches('\u{feff}');
+    let Object(object) = serde_json::from_str(text).map_err(|_| InvalidKey::Jwk)?;
+    Ok(object)
+}
+
 /// Decodes a required member of a key from base64url.
 fn member(text: Option<&str>) -> Result<Vec<u8>, InvalidKey> {
     let text = text.ok_or(InvalidKey::Jwk)?;
@@ -214,7 +221,7 @@ impl VerifyingKey {
     /// If the text is not such a key, or the key is meant for something else or does not fit the
     /// algorithm.
     pub fn from_jwk(key: &str, algorithm: Algorithm) -> Result<Self, InvalidKey> {
-        let Object(key): Object<Jwk> = serde_json::from_str(key).map_err(|_| InvalidKey::Jwk)?;
+        let key: Jwk = parse(key)?;
         key.verifying_key(algorithm)
     }
 }
@@ -228,8 +235,7 @@ pub(crate) fn read_set(document: &str) -> Result<Vec<VerifyingKey>, InvalidKey> 
         keys: Vec<&'a RawValue>,
     }
 
-    let Object(set): Object<Set<'_>> =
-        serde_json::from_str(document).map_err(|_| InvalidKey::Jwk)?;
+    let set: Set<'_> = parse(document)?;
     if set.keys.len() > MAX_KEYS || set.keys.iter().any(|key| !key.get().starts_with('{')) {
         return Err(InvalidKey::Jwk);
     }

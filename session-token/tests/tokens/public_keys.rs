@@ -154,6 +154,14 @@ fn base64(bytes: &[u8]) -> String {
     base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(bytes)
 }
 
+#[test]
+fn a_public_key_is_read_from_a_file_that_windows_saved() {
+    let (algorithm, key, _) = EXAMPLES[2];
+    let saved = |json: &str| format!("\u{feff}{json}\r\n");
+    VerifyingKey::from_jwk(&saved(key), algorithm).unwrap();
+    Verifier::from_jwks(ISSUER, ISSUER, &saved(&format!(r#"{{"keys":[{key}]}}"#))).unwrap();
+}
+
 /// SECURITY 52: a `kid` stands for one key of each algorithm.
 #[test]
 fn a_set_with_a_key_twice_or_a_secret_is_refused() {
