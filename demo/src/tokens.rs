@@ -55,9 +55,10 @@ pub(crate) fn open(
 }
 
 fn read_key(path: &Path) -> Result<SigningKey, String> {
-    let pem = fs::read_to_string(path)
+    let bytes = fs::read(path)
         .map_err(|error| format!("{}: {error}", redact_pem(&path.to_string_lossy())))?;
-    SigningKey::from_pem(&pem)
+    // A binary key gets the error that says how to convert it.
+    SigningKey::from_pem(&String::from_utf8_lossy(&bytes))
         .map_err(|error| format!("{}: {error}", redact_pem(&path.to_string_lossy())))
 }
 
