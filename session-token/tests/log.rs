@@ -114,9 +114,9 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
         "TokensBuilder::forgive_lost_answers",
         "a refresh token was refused",
         "an access token was refused",
-        "accept_client",
+        "old name valid with `accept_client`",
         "send a form",
-        "window=3s",
+        "less than 30 s to repeat",
     ] {
         assert_eq!(log.matches(remedy).count(), 1, "{remedy} in {log}");
     }

@@ -104,6 +104,17 @@ async fn an_entry_that_decoders_refuse_is_no_claim() {
     }
 }
 
+/// Some proxies name the site as the issuer and the audience of their own tokens.
+#[tokio::test]
+async fn only_an_access_token_claims_to_be_ours() {
+    let world = World::new();
+    let claims = world.claims().to_string();
+    for (header, is_ours) in [(HEADER, true), (r#"{"typ":"JWT","alg":"HS256"}"#, false)] {
+        let token = sign(header, &claims);
+        assert_eq!(world.tokens.claims_to_be_ours(&token), is_ours, "{header}");
+    }
+}
+
 /// RFC 7515, 4, and RFC 7519, 3.
 #[tokio::test]
 async fn a_list_is_neither_a_header_nor_claims() {
