@@ -158,7 +158,9 @@ fn judge(release: &Path, present: &BTreeSet<&str>) -> Report {
         Ok(recorded) => recorded,
         Err(error) => return Report::check(Err(format!("{name}/{SIGNATURES}: {error}"))),
     };
-    let missing = recorded.lines().filter(|line| !present.contains(line));
+    let missing = recorded
+        .lines()
+        .filter(|line| !present.contains(line) && !signatures::is_compilers_own(line));
     let failures: Vec<_> = missing
         .map(|line| format!("{name} had this, and programs may use it: {line}"))
         .collect();
@@ -245,6 +247,18 @@ mod tests {
         let report = judge(&release.0, &BTreeSet::from(["pub fn a()"]));
         assert_eq!(report.failed, 1);
         assert!(report.failures.concat().ends_with("pub fn b()"));
+    }
+
+    #[test]
+    fn a_recorded_item_of_the_compiler_may_go() {
+        let release = Scratch::new("compiler");
+        let recorded = "impl UnsafeUnpin for A\nimpl TrivialClone for A\nimpl Unpin for A\n\
+                        pub fn app::A::assert_fields_are_eq(&self)\n";
+        fs::write(release.0.join(SIGNATURES), recorded).expect("a file");
+
+        let report = judge(&release.0, &BTreeSet::new());
+        assert_eq!(report.failed, 1);
+        assert!(report.failures.concat().ends_with("impl Unpin for A"));
     }
 
     #[test]

@@ -62,9 +62,20 @@ fn read(file: &Path, lines: &mut BTreeSet<String>) -> Result<(), String> {
     Ok(())
 }
 
+/// Returns true for an item that the compiler adds for its own use, and may rename at any time.
+/// Recorded releases have some.
+pub(super) fn is_compilers_own(line: &str) -> bool {
+    const NAMES: [&str; 3] = ["UnsafeUnpin", "TrivialClone", "assert_fields_are_eq"];
+    let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.any(|word| NAMES.contains(&word))
+}
+
 /// The lines of an item: what would remain the same if it were moved, or could do more.
 fn item_lines(item: &str) -> Vec<String> {
-    // The compiler's own traits come and go. Programs need these three.
+    if is_compilers_own(item) {
+        return Vec::new();
+    }
+    // Its marker traits come and go, too. Programs need these four.
     let is_auto = item.contains("core::marker::") || item.contains("::unwind_safe::");
     let needed = ["Send for", "Sync for", "Unpin for", "Copy for"];
     if item.starts_with("impl") && is_auto && !needed.iter().any(|name| item.contains(name)) {
@@ -175,6 +186,8 @@ mod tests {
         assert_eq!(item_lines("impl core::marker::Send for app::A").len(), 1);
         assert!(item_lines("impl core::marker::Freeze for app::A").is_empty());
         assert!(item_lines("impl core::panic::unwind_safe::UnwindSafe for app::A").is_empty());
+        assert!(item_lines("impl core::marker::UnsafeUnpin for app::A").is_empty());
+        assert!(item_lines("pub fn app::A::assert_fields_are_eq(&self)").is_empty());
     }
 
     fn closed_line(kind: &str, inner: &Value, attributes: &Value) -> Option<String> {
