@@ -36,15 +36,15 @@ jobs:
       - run: rustup toolchain install ${{ env.RUSTUP_TOOLCHAIN }} --profile default
       - run: .ci/run
         if: github.event_name == 'push' || github.event_name == 'pull_request'
-      # The job's container has no Docker.
-      - run: cargo xtask test --all --excuse containers
+      # The job's container has no Docker, and the packages have placeholders until the first release.
+      - run: cargo xtask test --all --excuse containers,packages
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
 
   plain:
     strategy:
       fail-fast: false
       matrix:
-        system: [macos-latest, windows-latest]
+        system: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.system }}
     timeout-minutes: 60
     steps:

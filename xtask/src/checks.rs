@@ -1,16 +1,30 @@
 //! The steps that are one call to a program.
 
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use cargo_metadata::Package;
 
 use crate::comments;
+use crate::files;
 use crate::links;
 use crate::process;
 use crate::reference;
 use crate::steps::{Context, Report};
 use crate::tools::ACTIONLINT;
 use crate::workspace::Workspace;
+
+/// The timeout of a cold build and the tests.
+const PLAIN_LIMIT: Duration = Duration::from_secs(60 * 60);
+
+/// The stand-ins for the project's addresses, each with the ending of the files that may have it.
+const PLACEHOLDERS: [(&str, &str); 3] = [
+    ("toml", "https://example.com/sessions"),
+    ("toml", "security@example.com"),
+    ("md", "git = \"ADDRESS\""),
+];
 
 /// Builds the documentation of the public crates.
 pub(crate) fn documentation(workspace: &Workspace) -> Command {
@@ -55,13 +69,37 @@ pub(crate) fn packages(context: &Context) -> Report {
     );
     // A package does not have the workspace's profile.
     command.env("CARGO_PROFILE_DEV_DEBUG", "false");
-    Report::check(run(&mut command))
+    Report::check(run(&mut command)).and(placeholders(&context.workspace.root))
+}
+
+/// Stops a release while a placeholder is left. Only the owner can replace them, so others may
+/// excuse the step.
+fn placeholders(root: &Path) -> Report {
+    let mut report = Report::default();
+    for (ending, placeholder) in PLACEHOLDERS {
+        let has_it =
+            |file: &&PathBuf| fs::read_to_string(file).is_ok_and(|text| text.contains(placeholder));
+        if let Some(file) = files::find(root, ending).iter().find(has_it) {
+            let why = format!("{} has the placeholder {placeholder}", file.display());
+            report = report.and(Report::could_not_run(why));
+        }
+    }
+    report
+}
+
+/// The README's `cargo test`, in a folder of its own so that it replaces no program of this run.
+pub(crate) fn plain(context: &Context) -> Report {
+    let workspace = &context.workspace;
+    let mut command = workspace.cargo(&["test", "--locked", "--no-fail-fast", "--quiet"]);
+    command.env("CARGO_TARGET_DIR", workspace.target.join("plain"));
+    Report::check(process::show_for(&mut command, PLAIN_LIMIT))
 }
 
 pub(crate) fn features(context: &Context) -> Report {
-    let mut command = context
-        .workspace
-        .cargo(&["hack", "check", "--each-feature"]);
+    let mut command =
+        context
+            .workspace
+            .cargo(&["hack", "check", "--each-feature", "--package", "demo"]);
     // A crate without features is compiled alone by `packages`.
     let has_features = |member: &&Package| member.features.keys().any(|it| it != "default");
     for member in context.workspace.public().filter(has_features) {
@@ -90,4 +128,26 @@ pub(crate) fn workflow(context: &Context) -> Report {
 
 fn run(command: &mut Command) -> Result<(), String> {
     process::show(command).map_err(|why| format!("{}: {why}", process::shown(command)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::counts::Cause;
+
+    #[test]
+    fn each_placeholder_stops_a_release() {
+        let root = std::env::temp_dir().join(format!("placeholders-{}", std::process::id()));
+        fs::create_dir_all(&root).expect("a folder");
+        let found = |manifest: &str, page: &str| {
+            fs::write(root.join("Cargo.toml"), manifest).expect("a file");
+            fs::write(root.join("README.md"), page).expect("a file");
+            placeholders(&root).count(Cause::CouldNotRun)
+        };
+
+        let manifest = "https://example.com/sessions <security@example.com>";
+        assert_eq!(found(manifest, r#"a = { git = "ADDRESS" }"#), 3);
+        assert_eq!(found("", "SITE_URL=https://example.com"), 0);
+        fs::remove_dir_all(root).expect("removed");
+    }
 }

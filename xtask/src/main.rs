@@ -4,6 +4,7 @@
 //! `test` is a table of steps ([`steps`]), run in order ([`runner`]).
 
 mod bench;
+mod changes;
 mod checks;
 mod comments;
 mod counts;

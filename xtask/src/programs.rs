@@ -1,6 +1,7 @@
 //! The test programs of the workspace: built once, and run several at a time.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
@@ -14,7 +15,7 @@ use cargo_metadata::{Artifact, Package};
 use crate::counts::{Counts, Line};
 use crate::process::{self, now};
 use crate::steps::{Context, Report};
-use crate::tier::{Tier, Tiers, test_programs};
+use crate::tier::Tier;
 use crate::workspace::Workspace;
 
 /// The timeout of a test program in the release tier, whose simulations are long.
@@ -53,60 +54,61 @@ pub(crate) struct Build {
 /// Variables for the programs of one run.
 pub(crate) type Variables = Vec<(&'static str, OsString)>;
 
-/// `cargo test` on the packages of the run's tier.
+/// `cargo test` on the whole workspace.
 ///
-/// Every call has the same packages, features and compiler, so that nothing is compiled twice.
-/// The quick tier has those of plain `cargo test`. Above it, all packages are built, and the
-/// compiler is clippy's, which is rustc with more lints: `cargo clippy` and `cargo test` would
-/// compile everything once each.
+/// Every call, in every tier, has the same packages, features and compiler, so that nothing is
+/// compiled twice. The compiler is clippy's, which is rustc with more lints: `cargo clippy` and
+/// `cargo test` would compile everything once each.
 pub(crate) fn cargo_test(context: &Context) -> Command {
     let workspace = &context.workspace;
-    let mut command = workspace.cargo(&["test"]);
-    if context.tier > Tier::Quick {
-        let compiler = workspace.root.join("xtask/clippy");
-        command
-            .args(["--workspace", "--all-features"])
-            .env("RUSTC_WORKSPACE_WRAPPER", compiler);
-    }
+    let compiler = workspace.root.join("xtask/clippy");
+
+    let mut command = workspace.cargo(&["test", "--workspace", "--all-features"]);
+    command.env("RUSTC_WORKSPACE_WRAPPER", compiler);
+    // sccache does not know that script, and may call rustc instead: a denied lint would pass.
+    command.env("RUSTC_WRAPPER", "");
     // Its lines are read: they must be plain whatever the environment says.
     command.env("CARGO_TERM_COLOR", "never");
     command
 }
 
-/// Compiles the tests of the quick tier or, above it, every target of the workspace.
+/// The arguments that choose the test programs that run, and all those of a changed package.
+///
+/// `--tests` would leave out the programs that run on request, and `--bins` would build each binary
+/// twice, also those that have no tests.
+fn selection(context: &Context) -> Result<BTreeSet<String>, String> {
+    let mut arguments = BTreeSet::new();
+    for member in context.workspace.members() {
+        for target in &member.targets {
+            let tier = Tier::of(&context.workspace, member, target)?;
+            if tier > context.tier && !context.changed.contains(member.name.as_str()) {
+                continue;
+            }
+
+            if target.is_test() {
+                arguments.insert(format!("--test={}", target.name));
+            } else if target.is_bin() && target.test {
+                arguments.insert(format!("--bin={}", target.name));
+            }
+        }
+    }
+    Ok(arguments)
+}
+
+/// Compiles the libraries, the examples and the test programs of the run.
 ///
 /// # Errors
 ///
 /// When something does not compile, clippy is missing, or a package declares its tiers wrongly.
 pub(crate) fn build(context: &Context) -> Result<Build, String> {
-    let mut quick = Vec::new();
-    for member in context.workspace.members() {
-        let tiers = Tiers::of(member)?;
-        quick.extend(test_programs(member).filter(|name| tiers.program(name) == Tier::Quick));
+    let clippy = Command::new("clippy-driver").arg("--version").output();
+    if !clippy.is_ok_and(|output| output.status.success()) {
+        return Err("clippy is missing: run `rustup component add clippy`".to_owned());
     }
 
     let mut command = cargo_test(context);
-    if context.tier == Tier::Quick {
-        command.arg("--lib");
-        command.args(quick.into_iter().flat_map(|name| ["--test", name]));
-    } else {
-        let clippy = Command::new("clippy-driver").arg("--version").output();
-        if !clippy.is_ok_and(|output| output.status.success()) {
-            return Err("clippy is missing: run `rustup component add clippy`".to_owned());
-        }
-
-        // `--tests` would leave out the programs that run on request, and `--bins` would build each
-        // binary twice, also those that have no tests.
-        command.args(["--lib", "--test", "*", "--examples"]);
-        let targets = context
-            .workspace
-            .members()
-            .flat_map(|member| &member.targets);
-        for binary in targets.filter(|target| target.is_bin() && target.test) {
-            command.args(["--bin", &binary.name]);
-        }
-    }
-
+    command.args(["--lib", "--examples"]);
+    command.args(selection(context)?);
     command.args(["--no-run", "--message-format", "json-render-diagnostics"]);
     let mut build = Build::default();
     process::read(&mut command, |line| {
@@ -135,19 +137,20 @@ impl Build {
         if let Ok(artifact) = serde_json::from_str::<Artifact>(line)
             && let Some(member) = workspace.members().find(|it| it.id == artifact.package_id)
         {
-            self.programs.extend(program(artifact, member));
+            self.programs.extend(program(artifact, member, workspace));
         }
         true
     }
 }
 
 /// The program that cargo built, unless it is a library, an example or a benchmark.
-fn program(artifact: Artifact, package: &Package) -> Option<Program> {
-    let (target, tiers) = (artifact.target, Tiers::of(package).ok()?);
-    let (kind, tier) = match artifact.profile.test {
-        true if target.is_test() => (Kind::Integration, tiers.program(&target.name)),
-        true if target.is_lib() || target.is_bin() => (Kind::Unit, Tier::Quick),
-        false if target.is_bin() => (Kind::Binary, Tier::Quick),
+fn program(artifact: Artifact, package: &Package, workspace: &Workspace) -> Option<Program> {
+    let target = artifact.target;
+    let tier = Tier::of(workspace, package, &target).ok()?;
+    let kind = match artifact.profile.test {
+        true if target.is_test() => Kind::Integration,
+        true if target.is_lib() || target.is_bin() => Kind::Unit,
+        false if target.is_bin() => Kind::Binary,
         _ => return None,
     };
     Some(Program {
@@ -197,7 +200,7 @@ pub(crate) fn run(
                     let mut command = program.command(variables);
                     command
                         .args(arguments)
-                        .env(Tier::VARIABLE, context.tier.name());
+                        .env(Tier::VARIABLE, context.tier.max(program.tier).name());
                     let (report, text) = run_one(program, &mut command, context);
                     let mut total = total.lock().unwrap_or_else(PoisonError::into_inner);
                     if report != Report::default() {
@@ -310,6 +313,25 @@ mod tests {
                 ("app/app".to_owned(), Kind::Binary)
             ]
         );
+    }
+
+    #[test]
+    fn a_run_builds_the_programs_of_its_tier_and_all_of_a_changed_package() {
+        let builds = |tier, changed: &str, argument: &str| {
+            let mut context = Context::new(Workspace::load().expect("cargo metadata"), tier, 1);
+            context.changed.insert(changed.to_owned());
+            selection(&context).expect("valid").contains(argument)
+        };
+
+        // With `servers`, cargo builds the program that starts the servers of every step.
+        for argument in ["--test=layers", "--bin=sessions", "--test=servers"] {
+            assert!(builds(Tier::Quick, "", argument), "{argument}");
+        }
+        assert!(!builds(Tier::Quick, "store-redis", "--test=mysql"));
+        assert!(builds(Tier::Quick, "store-mysql", "--test=multi_primary"));
+        assert!(builds(Tier::Ci, "", "--test=mysql") && builds(Tier::Ci, "", "--bin=xtask"));
+        assert!(!builds(Tier::Ci, "", "--test=containers"));
+        assert!(builds(Tier::Release, "", "--test=containers"));
     }
 
     #[test]

@@ -11,11 +11,12 @@ use crate::process::now;
 use crate::steps::{BUILD, Context, Report, STEPS, Stage, Step};
 use crate::tier::Tier;
 use crate::workspace::Workspace;
+use crate::{changes, suites};
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Run what CI runs: also the lints, the slower tests, and the checks against releases
+    /// Run what CI runs: also the slower tests of all packages, and the checks against releases
     #[arg(long, conflicts_with = "all")]
     ci: bool,
     /// Run everything, as before a release: also the whole matrix, other servers, and the soak
@@ -88,7 +89,6 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
         print!("{}", list());
         return Ok(true);
     }
-    let chosen: Vec<&Step> = STEPS.iter().filter(|step| options.chooses(step)).collect();
     let jobs = options
         .jobs
         .or_else(|| available_parallelism().ok()?.checked_add(1));
@@ -98,8 +98,17 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
         jobs.map_or(2, NonZeroUsize::get),
     );
     context.verbose = options.verbose;
+    match changes::packages(&context.workspace) {
+        Ok(changed) => context.changed = changed,
+        Err(why) => println!("no package counts as changed: {why}"),
+    }
+    if !context.changed.is_empty() {
+        let names: Vec<_> = context.changed.iter().map(String::as_str).collect();
+        println!("changed: {}", names.join(", "));
+    }
 
     let started = now();
+    let chosen = choose(options, &context);
     install_tools(&chosen, &context.workspace)?;
     let mut results = run(&chosen, &context, |line| println!("{line}"));
     for (step, report, _) in &mut results {
@@ -111,6 +120,23 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
         println!("{line}");
     }
     Ok(results.iter().all(|(_, report, _)| report.failed == 0))
+}
+
+/// The steps that were asked for, and those for the changed packages that this machine can run.
+fn choose(options: &Options, context: &Context) -> Vec<&'static Step> {
+    let for_changes = suites::steps_for_changes(context);
+    let is_added = |step: &Step| {
+        options.only.is_empty()
+            && for_changes.contains(step.name)
+            && install_tools(&[step], &context.workspace)
+                .inspect_err(|why| println!("{} is left to `--ci`: {why}", step.name))
+                .is_ok()
+    };
+
+    let steps = STEPS.iter();
+    steps
+        .filter(|step| options.chooses(step) || is_added(step))
+        .collect()
 }
 
 /// Installs what the steps need, or names all that is missing before minutes go into the build.
@@ -264,6 +290,9 @@ fn summary(results: &[Outcome<'_>], time: Duration, options: &Options) -> Vec<St
         "left to a later tier: {later} tests, {configurations} configurations of the suite, \
          {later_steps} steps"
     ));
+    if options.tier() == Tier::Quick {
+        lines.push(format!("left to `--ci`: {}", left_to_ci(results)));
+    }
     lines.push(format!("could not run: {could_not_run}"));
     if !options.excuse.is_empty() {
         lines.push(format!("excused: {}", options.excuse.join(", ")));
@@ -276,6 +305,19 @@ fn summary(results: &[Outcome<'_>], time: Duration, options: &Options) -> Vec<St
         sum(|report| report.ignored)
     ));
     lines
+}
+
+/// The steps of the tier `ci`, for the summary of a quick run.
+fn left_to_ci(results: &[Outcome<'_>]) -> String {
+    let steps = STEPS.iter().filter(|step| step.tier == Tier::Ci);
+    let names = steps.map(|step| {
+        if results.iter().any(|(name, ..)| *name == step.name) {
+            format!("{} (for the unchanged packages)", step.name)
+        } else {
+            step.name.to_owned()
+        }
+    });
+    names.collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -362,7 +404,7 @@ mod tests {
             )
         };
         let results: Vec<_> = STEPS.iter().map(result).collect();
-        assert!(summary(&results, Duration::ZERO, &options(&[])).len() <= 24);
+        assert!(summary(&results, Duration::ZERO, &options(&["--all"])).len() <= 24);
         let long = summary(&results, Duration::ZERO, &options(&["--reasons"]));
         assert!(long.contains(&"ignored: unit: : a: it is in a higher tier".to_owned()));
     }
@@ -439,10 +481,18 @@ mod tests {
 
     #[test]
     fn the_steps_of_higher_tiers_run_with_their_flag_or_by_their_names() {
-        assert!(chosen(&[]).contains(&"suite") && !chosen(&[]).contains(&"lints"));
-        assert!(chosen(&["--ci"]).contains(&"lints") && !chosen(&["--ci"]).contains(&"soak"));
+        assert!(chosen(&[]).contains(&"lints") && !chosen(&[]).contains(&"docs"));
+        assert!(chosen(&["--ci"]).contains(&"docs") && !chosen(&["--ci"]).contains(&"soak"));
         assert_eq!(chosen(&["--all"]).len(), STEPS.len());
         assert_eq!(chosen(&["--only", "soak,unit"]), ["unit", "soak"]);
+    }
+
+    #[test]
+    fn the_summary_of_a_quick_run_names_what_is_left_to_ci() {
+        let results = [("system", Report::default(), Duration::ZERO)];
+        let text = summary(&results, Duration::ZERO, &options(&[])).join("\n");
+        let left = "\nleft to `--ci`: system (for the unchanged packages), recorded, browser, ";
+        assert!(text.contains(left), "{text}");
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The steps that run tests.
 
+use std::collections::BTreeSet;
 use std::env;
 use std::process::Command;
 use std::time::Duration;
@@ -42,6 +43,9 @@ const RELEASES: &str = "compat-data";
 
 /// Its test of servers side by side, which builds the old ones.
 const TOGETHER: &str = "together";
+
+/// The package whose ignored tests need root, which the quick tier does not ask for.
+const NEEDS_ROOT: &str = "store-sqlite";
 
 const GIT_LIMIT: Duration = Duration::from_secs(10);
 
@@ -110,13 +114,40 @@ fn ordinary(context: &Context, tier: Tier) -> Report {
     with_servers(context, &Choice::Usual, |variables| {
         // Most of these tests wait. A program may choose another number for itself.
         let threads = [("RUST_TEST_THREADS", "4".into())];
-        run(
-            context,
-            is_chosen,
-            &WITH_PROGRAMS,
-            &[&variables[..], &threads].concat(),
-        )
+        let variables = [&variables[..], &threads].concat();
+        if context.tier > Tier::Quick || tier > Tier::Quick {
+            return run(context, is_chosen, &WITH_PROGRAMS, &variables);
+        }
+
+        let needs_root = |program: &Program| is_chosen(program) && program.package == NEEDS_ROOT;
+        let is_other = |program: &Program| is_chosen(program) && program.package != NEEDS_ROOT;
+        let others = run(context, is_other, &WITH_PROGRAMS, &variables);
+        others.and(run(context, needs_root, &[], &variables))
     })
+}
+
+/// The steps that run the changed packages' test programs of the tier `ci`.
+pub(crate) fn steps_for_changes(context: &Context) -> BTreeSet<&'static str> {
+    let workspace = &context.workspace;
+    let mut steps = BTreeSet::new();
+    for member in workspace.members() {
+        let package = member.name.as_str();
+        if !context.changed.contains(package) {
+            continue;
+        }
+
+        for target in &member.targets {
+            if target.is_test() && Tier::of(workspace, member, target) == Ok(Tier::Ci) {
+                steps.insert(match package {
+                    BROWSER => "browser",
+                    RELEASES | OLD_PROGRAMS => "recorded",
+                    _ if SUITES.contains(&(package, &target.name)) => "suite",
+                    _ => "system",
+                });
+            }
+        }
+    }
+    steps
 }
 
 /// The tests that measure time, with nothing beside them.
@@ -332,7 +363,8 @@ fn run(
         Ok(programs) => {
             let chosen: Vec<_> = programs
                 .iter()
-                .filter(|program| program.tier <= context.tier && is_chosen(program))
+                .filter(|program| context.runs(&program.package, program.tier))
+                .filter(|program| is_chosen(program))
                 .collect();
             // These have a step of their own.
             let arguments = [arguments, &["--skip", "timing::"]].concat();
@@ -362,5 +394,23 @@ mod tests {
             let mut programs = members.flat_map(test_programs);
             assert!(programs.any(|name| name == program), "{package}/{program}");
         }
+    }
+
+    #[test]
+    fn a_changed_package_gets_its_own_tests_of_ci_and_no_others() {
+        let workspace = Workspace::load().expect("cargo metadata");
+        let mut context = Context::new(workspace, Tier::Quick, 1);
+        for (package, steps) in [
+            ("session-core", &[][..]),
+            (BROWSER, &["browser"]),
+            (RELEASES, &["recorded"]),
+            ("store-redis", &["system"]),
+        ] {
+            context.changed = BTreeSet::from([package.to_owned()]);
+            assert_eq!(Vec::from_iter(steps_for_changes(&context)), steps);
+        }
+
+        assert!(context.runs("store-redis", Tier::Ci) && context.runs("demo", Tier::Quick));
+        assert!(!context.runs("store-redis", Tier::Release) && !context.runs("demo", Tier::Ci));
     }
 }

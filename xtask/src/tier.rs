@@ -1,22 +1,23 @@
-//! The tiers of tests. A package declares those of its own in its manifest:
+//! The tiers of tests. A test program is in `quick` if plain `cargo test` runs it, and otherwise in
+//! `ci`. Its package can declare another tier in its manifest:
 //!
 //! ```toml
 //! [package.metadata.tiers]
-//! default = "ci"     # of all its test programs; "quick" if it says nothing
-//! soak = "release"   # of one test program, which cannot be lower
+//! soak = "release"
 //! ```
 
 use std::collections::BTreeMap;
 
-use cargo_metadata::Package;
+use cargo_metadata::{Package, Target};
 use serde::Deserialize;
 
+use crate::workspace::Workspace;
+
 /// The occasion on which a test or a step runs. Each tier includes those before it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Tier {
     /// For every change.
-    #[default]
     Quick,
     /// Before a change lands.
     Ci,
@@ -35,44 +36,41 @@ impl Tier {
             Self::Release => "release",
         }
     }
-}
 
-/// The tiers of one package's test programs. Its unit tests run whenever it is built.
-#[derive(Debug, Default, Deserialize)]
-pub(crate) struct Tiers {
-    #[serde(default)]
-    default: Tier,
-    #[serde(flatten)]
-    programs: BTreeMap<String, Tier>,
-}
-
-impl Tiers {
-    /// Reads what a package declares.
+    /// The tier of a target's tests.
     ///
     /// # Errors
     ///
-    /// When it names an unknown tier or test program, or gives one a lower tier than the default.
-    pub(crate) fn of(package: &Package) -> Result<Self, String> {
-        let refused = |why| format!("{}: [package.metadata.tiers]: {why}", package.name);
-        let Some(declared) = package.metadata.get("tiers") else {
-            return Ok(Self::default());
-        };
-        let tiers = Self::deserialize(declared).map_err(|error| refused(error.to_string()))?;
-        for (name, tier) in &tiers.programs {
-            if !test_programs(package).any(|program| program == name) {
-                return Err(refused(format!("there is no test program {name}")));
-            }
-            if *tier < tiers.default {
-                return Err(refused(format!("{name} is lower than the default")));
-            }
-        }
-        Ok(tiers)
-    }
+    /// When its package declares an unknown tier, or a tier for an unknown test program.
+    pub(crate) fn of(
+        workspace: &Workspace,
+        package: &Package,
+        target: &Target,
+    ) -> Result<Self, String> {
+        let declared = declared(package)
+            .map_err(|why| format!("{}: [package.metadata.tiers]: {why}", package.name))?;
 
-    /// The tier of a test program.
-    pub(crate) fn program(&self, name: &str) -> Tier {
-        self.programs.get(name).copied().unwrap_or(self.default)
+        Ok(match declared.get(&target.name) {
+            Some(tier) if target.is_test() => *tier,
+            _ if target.test && workspace.is_default(package) => Self::Quick,
+            _ => Self::Ci,
+        })
     }
+}
+
+/// The tiers that a package declares, by test program.
+fn declared(package: &Package) -> Result<BTreeMap<String, Tier>, String> {
+    let Some(table) = package.metadata.get("tiers") else {
+        return Ok(BTreeMap::new());
+    };
+    let tiers = BTreeMap::<String, Tier>::deserialize(table).map_err(|error| error.to_string())?;
+
+    for name in tiers.keys() {
+        if !test_programs(package).any(|program| program == name) {
+            return Err(format!("there is no test program {name}"));
+        }
+    }
+    Ok(tiers)
 }
 
 /// The names of a package's integration tests.
@@ -86,33 +84,29 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::workspace::tests::package;
+    use crate::workspace::tests::{example, package};
 
-    fn tiers(declared: &serde_json::Value) -> Result<Tiers, String> {
-        let mut app = package("app", "0.1.0");
-        app.metadata = json!({ "tiers": declared });
-        Tiers::of(&app)
+    fn tier(name: &str, is_on_request: bool, declared: &serde_json::Value) -> Result<Tier, String> {
+        let mut package = package(name, "0.1.0");
+        package.metadata = json!({ "tiers": declared });
+        package.targets[0].test = !is_on_request;
+        Tier::of(&example(), &package, &package.targets[0])
     }
 
     #[test]
-    fn a_program_has_its_own_tier_or_that_of_its_package() {
-        let tier = |declared| tiers(&declared).expect("valid").program("http");
-        assert_eq!(tier(json!({})), Tier::Quick);
-        assert_eq!(tier(json!({ "default": "ci" })), Tier::Ci);
-        assert_eq!(
-            tier(json!({ "default": "ci", "http": "release" })),
-            Tier::Release
-        );
+    fn a_program_is_quick_if_plain_cargo_test_runs_it() {
+        assert_eq!(tier("app", false, &json!({})), Ok(Tier::Quick));
+        assert_eq!(tier("app", true, &json!({})), Ok(Tier::Ci));
+        assert_eq!(tier("tool", false, &json!({})), Ok(Tier::Ci));
+
+        let declared = json!({ "http": "release" });
+        assert_eq!(tier("app", true, &declared), Ok(Tier::Release));
     }
 
     #[test]
     fn a_declaration_that_would_have_no_effect_is_refused() {
-        for wrong in [
-            json!({ "htpp": "ci" }),
-            json!({ "http": "nightly" }),
-            json!({ "default": "ci", "http": "quick" }),
-        ] {
-            assert!(tiers(&wrong).is_err(), "{wrong}");
+        for wrong in [json!({ "htpp": "ci" }), json!({ "http": "nightly" })] {
+            assert!(tier("app", false, &wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -23,10 +23,9 @@ impl Workspace {
     /// When cargo cannot be run, or cannot make out the workspace.
     pub(crate) fn load() -> Result<Self, String> {
         let mut command = MetadataCommand::new();
-        let metadata = command
-            .no_deps()
-            .current_dir(env!("CARGO_MANIFEST_DIR"))
-            .exec();
+        // Anywhere but in the root, the only default member is the package of the current folder.
+        let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+        let metadata = command.no_deps().current_dir(root).exec();
         metadata.map(Self::new).map_err(|error| error.to_string())
     }
 
@@ -43,7 +42,13 @@ impl Workspace {
         self.metadata.workspace_packages().into_iter()
     }
 
-    /// Those that may be published.
+    /// Returns true for a crate that plain `cargo test` tests.
+    pub(crate) fn is_default(&self, member: &Package) -> bool {
+        let defaults = &self.metadata.workspace_default_members;
+        defaults.contains(&member.id)
+    }
+
+    /// The crates that may be published.
     pub(crate) fn public(&self) -> impl Iterator<Item = &Package> {
         let members = self.members();
         members.filter(|member| member.publish.as_ref().is_none_or(|to| !to.is_empty()))
@@ -123,7 +128,7 @@ pub(crate) mod tests {
         packages[2].publish = Some(Vec::new());
         let metadata = json!({
             "packages": packages,
-            "workspace_members": ["app", "core", "tool"],
+            "workspace_members": ["app", "core", "tool"], "workspace_default_members": ["app"],
             "workspace_root": "/checkout", "target_directory": "/checkout/target", "version": 1,
         });
         let metadata = serde_json::from_str(&metadata.to_string());

@@ -253,7 +253,7 @@ async fn a_record_of_a_newer_release_is_told_from_a_damaged_one() {
 }
 
 #[tokio::test]
-#[ignore = "it needs root, to mount a disk: cargo xtask test --ci"]
+#[ignore = "it is in a higher tier, and needs root to mount a disk: cargo xtask test --ci"]
 async fn on_a_full_disk_writes_are_refused_as_full_until_there_is_room_and_what_was_written_stays()
 {
     let disk = SmallDisk::mount("1m");
@@ -280,7 +280,7 @@ async fn on_a_full_disk_writes_are_refused_as_full_until_there_is_room_and_what_
 
 /// The log of earlier changes fills the disk. SQLite reuses it once it is copied into the file.
 #[tokio::test]
-#[ignore = "it needs root, to mount a disk: cargo xtask test --ci"]
+#[ignore = "it is in a higher tier, and needs root to mount a disk: cargo xtask test --ci"]
 async fn on_a_disk_that_the_log_has_filled_sessions_can_be_ended() {
     let disk = SmallDisk::mount("1m");
     let path = disk.path("sessions.db");
@@ -303,7 +303,7 @@ async fn on_a_disk_that_the_log_has_filled_sessions_can_be_ended() {
 
 /// The log's index is the first file that needs room.
 #[tokio::test]
-#[ignore = "it needs root, to mount a disk: cargo xtask test --ci"]
+#[ignore = "it is in a higher tier, and needs root to mount a disk: cargo xtask test --ci"]
 async fn a_start_on_a_full_disk_is_refused_as_full() {
     let disk = SmallDisk::mount("1m");
     let path = disk.path("sessions.db");

@@ -2,6 +2,7 @@
 
 mod table;
 
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 pub(crate) use self::table::{BUILD, STEPS};
@@ -48,6 +49,8 @@ pub(crate) struct Context {
     /// Set if passing tests are shown too.
     pub(crate) verbose: bool,
     pub(crate) tier: Tier,
+    /// The packages that differ from the merge base.
+    pub(crate) changed: BTreeSet<String>,
     /// The number of test programs that run at the same time.
     pub(crate) jobs: usize,
     built: OnceLock<Result<Build, String>>,
@@ -59,9 +62,15 @@ impl Context {
             workspace,
             verbose: false,
             tier,
+            changed: BTreeSet::new(),
             jobs,
             built: OnceLock::new(),
         }
+    }
+
+    /// Returns true if a package's tests of this tier run. A changed package gets those of `ci`.
+    pub(crate) fn runs(&self, package: &str, tier: Tier) -> bool {
+        tier <= self.tier || tier == Tier::Ci && self.changed.contains(package)
     }
 
     /// The workspace's targets, built by the first step that asks for them.

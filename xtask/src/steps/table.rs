@@ -45,7 +45,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "lints",
         why: "neither rustc nor clippy has a warning",
-        tier: Tier::Ci,
+        tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
         run: checks::lints,
@@ -60,7 +60,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "system",
-        why: "the slower test programs pass: each store's own, outages, clusters, the demo as a process",
+        why: "the slower test programs pass: those of Redis, PostgreSQL and MySQL, outages, the demo as a process",
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[
@@ -79,7 +79,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "integration",
-        why: "the test programs of the session, HTTP and token layers pass",
+        why: "the other test programs of plain `cargo test` pass",
         tier: Tier::Quick,
         stage: Stage::Tests,
         needs: &[
@@ -152,7 +152,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "doctests",
         why: "the examples in the documentation work",
-        tier: Tier::Ci,
+        tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[],
         run: suites::doctests,
@@ -175,7 +175,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "footprint",
-        why: "sessions in memory add at most 22 crates to an application, and `cargo test` reuses what the demo built",
+        why: "sessions in memory add at most 22 crates to an application, `cargo test` reuses what the demo built, and nothing is deployed with `test-util`",
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
@@ -200,7 +200,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step {
         name: "statements",
         why: "each statement of docs/security.md has a test or an argument",
-        tier: Tier::Ci,
+        tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[],
         run: statements::check,
@@ -231,7 +231,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "packages",
-        why: "every public crate can be packaged, and compiles alone from its package",
+        why: "every public crate can be packaged, has no placeholder, and compiles alone from its package",
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
@@ -239,7 +239,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "features",
-        why: "every public crate compiles with each of its features alone",
+        why: "every public crate, and the demo, compiles with each of its features alone",
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[CARGO_HACK],
@@ -268,6 +268,14 @@ pub(crate) const STEPS: &[Step] = &[
         stage: Stage::Last,
         needs: &[],
         run: targets::check,
+    },
+    Step {
+        name: "plain",
+        why: "plain `cargo test` passes, with the default features and without clippy",
+        tier: Tier::Release,
+        stage: Stage::Last,
+        needs: &[],
+        run: checks::plain,
     },
     Step {
         name: "newest",

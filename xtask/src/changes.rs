@@ -1,0 +1,103 @@
+//! The packages that a contributor has changed.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use crate::process;
+use crate::workspace::Workspace;
+
+/// The branches into which a change may be merged. The first that exists counts.
+const BRANCHES: [&str; 4] = ["origin/HEAD", "origin/main", "main", "HEAD"];
+
+const GIT_LIMIT: Duration = Duration::from_secs(60);
+
+/// The packages that differ from the merge base, with uncommitted changes and new files.
+///
+/// # Errors
+///
+/// When git is missing, or this is no checkout.
+pub(crate) fn packages(workspace: &Workspace) -> Result<BTreeSet<String>, String> {
+    let files = files(&workspace.root)?;
+    let owners = files.iter().filter_map(|file| owner(workspace, file));
+    Ok(owners.collect())
+}
+
+/// The files that differ from the merge base, relative to `root`.
+fn files(root: &Path) -> Result<Vec<String>, String> {
+    let git = |arguments: &[&str]| {
+        let mut git = Command::new("git");
+        git.args(["-c", "core.quotePath=false"]).args(arguments);
+        process::output(git.current_dir(root), GIT_LIMIT)
+    };
+
+    let base = BRANCHES
+        .iter()
+        .find_map(|branch| git(&["merge-base", "HEAD", branch]).ok())
+        .ok_or("git finds no commit to compare with")?;
+    // A warning may come before it.
+    let base = base.lines().last().unwrap_or_default();
+
+    // A file that has moved changes both packages.
+    let edited = git(&["diff", "--name-only", "--no-renames", "--relative", base])?;
+    let new = git(&["ls-files", "--others", "--exclude-standard"])?;
+    let files = edited.lines().chain(new.lines());
+    Ok(files.map(str::to_owned).collect())
+}
+
+/// The innermost package that has this file, unless it is a page of text.
+fn owner(workspace: &Workspace, file: &str) -> Option<String> {
+    if file.ends_with(".md") {
+        return None;
+    }
+    let file = workspace.root.join(file);
+    let innermost = file.ancestors().find_map(|folder| {
+        let manifest = folder.join("Cargo.toml");
+        let mut members = workspace.members();
+        members.find(|member| member.manifest_path == manifest)
+    });
+    innermost.map(|member| member.name.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_file_belongs_to_the_innermost_package() {
+        let workspace = Workspace::load().expect("cargo metadata");
+        for (file, expected) in [
+            ("store-redis/src/gone.rs", Some("store-redis")),
+            ("tests/conformance/src/lib.rs", Some("session-conformance")),
+            ("tests/soak/Cargo.toml", Some("test-soak")),
+            ("store-redis/README.md", None),
+            ("Cargo.lock", None),
+        ] {
+            assert_eq!(owner(&workspace, file).as_deref(), expected, "{file}");
+        }
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn changes_of_the_branch_count_whether_committed_or_not_and_those_of_main_do_not() {
+        let root = std::env::temp_dir().join(format!("changes-{}", std::process::id()));
+        fs::create_dir_all(&root).expect("a folder");
+        let script = "
+            commit() { git add . && git -c user.name=a -c user.email=a@b commit -m change; }
+            git init -b main; echo 1 > same; echo 2 > edited; echo 3 > moved; commit
+            git branch work; echo 4 > of-main; commit
+            git checkout work; mv moved renamed; commit
+            echo 5 > edited; echo 6 > new";
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", script]).current_dir(&root);
+        shell.env("GIT_CONFIG_GLOBAL", "/dev/null");
+        process::output(&mut shell, GIT_LIMIT).expect("a repository");
+
+        let changed = files(&root).expect("a checkout");
+        assert_eq!(changed, ["edited", "moved", "renamed", "new"]);
+        fs::remove_dir_all(root).expect("removed");
+    }
+}
