@@ -66,6 +66,8 @@
 //! Every response that replaces the handler's has a [`Problem`] in its extensions. Its body is the
 //! problem's document or, for a browser navigation, an [`ErrorPage`].
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod adoption;
 pub mod application;
 #[cfg(feature = "bound-cookies")]

@@ -89,6 +89,7 @@
 //! user also has `+client|setinfo`. Application servers of earlier releases also need `+mget` and
 //! `+zscore`, and those of the first one `+rename`.
 
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![allow(
     unexpected_cfgs,
     reason = "fuzzers set `fuzzing`, which cargo does not know"
