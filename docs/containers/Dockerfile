@@ -1,5 +1,5 @@
 # The demo as an image; yours differs in the name of the program:
-#   cargo build --release -p demo -p session-admin
+#   cargo build --release -p demo -p session-admin --no-default-features --features session-admin/command
 #   docker build --file docs/containers/Dockerfile --tag shop target/release
 # The image's C library must be as new as that of the machine on which the programs were built.
 ARG BASE=debian:stable-slim
