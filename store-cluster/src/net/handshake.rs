@@ -11,7 +11,7 @@
 //! | 32..40 | fingerprint of the sharding |
 //! | 40..48, 48..56 | lifetime of tickets and maximum difference of clocks, in milliseconds |
 //! | then | names of the cluster and the node, and the node's address: 1 byte of length and the text each |
-//! | then | [level](crate::wire::LEVEL); the first release (b105123) sends none, which means 0 |
+//! | then | [level](crate::wire::LEVEL); Release 1 sends none, which means 0 |
 //! | then | from level 2 on: 0, or 1 and a [`Search`] |
 //! | then | additions of later releases |
 //!

@@ -40,7 +40,7 @@ pub(crate) const OLDEST: u8 = 1;
 ///
 /// | level | a node understands |
 /// |---|---|
-/// | 0 | what the first release (b105123) does |
+/// | 0 | what Release 1 does |
 /// | 1 | any reason to refuse it: it waits if it does not know the reason |
 /// | 2 | briefings, relays, a search in a handshake, and a start time after a refusal |
 pub(crate) const LEVEL: u8 = LEVEL_2;

@@ -13,7 +13,7 @@
 //!
 //! # The exceptions
 //!
-//! They are listed in `docs/security.md`, and the code names each by its number, such as E1.
+//! `docs/security.md` and its reference list them. The code names each by its number, such as E1.
 
 mod adoption;
 mod binding;
