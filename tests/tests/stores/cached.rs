@@ -50,13 +50,13 @@ pub(crate) fn suites(
     [
         (Quick, "memory_cached", memory),
         (
-            Ci,
+            Release,
             "cluster_cached",
             cluster.consistency(Consistency::Eventual),
         ),
         (Ci, "redis_cached", on_redis(redis)),
         (Release, "redis_cluster_cached", on_redis(redis_cluster)),
-        (Ci, "postgres_cached", postgres),
+        (Release, "postgres_cached", postgres),
         (Release, "mysql_cached", mysql),
         (Release, "sqlite_cached", sqlite),
     ]

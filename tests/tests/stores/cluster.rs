@@ -11,7 +11,7 @@ use test_intercept::{Intercept, Interceptor, Verb};
 use test_support::authority::Authority;
 use test_support::cluster::{self, fresh_name};
 
-use crate::tier::Tier::{self, Ci, Quick};
+use crate::tier::Tier::{self, Quick, Release};
 use crate::{bounded, twice};
 
 pub(crate) fn suites() -> [(Tier, &'static str, Suite); 2] {
@@ -21,7 +21,11 @@ pub(crate) fn suites() -> [(Tier, &'static str, Suite); 2] {
     });
     let three = bounded(move |clock, max| three(Arc::clone(&authority), max, clock));
     [
-        (Ci, "cluster_one", one.consistency(Consistency::Eventual)),
+        (
+            Release,
+            "cluster_one",
+            one.consistency(Consistency::Eventual),
+        ),
         (
             Quick,
             "cluster_three",

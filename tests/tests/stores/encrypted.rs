@@ -16,7 +16,7 @@ use test_support::postgres::Schema;
 use test_support::redis;
 use test_support::sqlite::File;
 
-use crate::tier::Tier::{self, Ci, Quick, Release};
+use crate::tier::Tier::{self, Quick, Release};
 use crate::{bounded, by_test_clock, cluster, opened};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
@@ -66,7 +66,7 @@ pub(crate) fn suites(redis: fn() -> RedisStoreBuilder) -> [(Tier, &'static str, 
             "cluster_encrypted",
             cluster.consistency(Consistency::Eventual),
         ),
-        (Ci, "redis_encrypted", on_redis),
+        (Release, "redis_encrypted", on_redis),
         (Release, "postgres_encrypted", postgres),
         (Release, "mysql_encrypted", mysql),
         (Release, "sqlite_encrypted", sqlite),

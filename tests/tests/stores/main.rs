@@ -43,7 +43,7 @@ fn main() -> ExitCode {
         || RedisStore::builder(test_servers::redis_sentinel().url()).replicas_ack(1);
     let mut suites = vec![
         (
-            Ci,
+            Release,
             "reference",
             bounded(|clock, max| ready(twice(ReferenceStore::new(clock).bounded(max)))),
         ),
@@ -64,7 +64,11 @@ fn main() -> ExitCode {
         (Quick, "redis_test_clock", redis_by_test_clock(redis)),
         (Ci, "redis_server_clock", real_clock::redis()),
         (Ci, "redis_cluster", redis_by_test_clock(redis_cluster)),
-        (Ci, "redis_sentinel", redis_by_test_clock(redis_sentinel)),
+        (
+            Release,
+            "redis_sentinel",
+            redis_by_test_clock(redis_sentinel),
+        ),
         (
             Quick,
             "postgres_test_clock",
@@ -118,6 +122,8 @@ fn main() -> ExitCode {
         // Random histories take as long as all other cases together.
         let histories = match tier {
             Quick if name == "memory" => Quick,
+            // The layers, which are all in front of the store in memory.
+            Quick if name.starts_with("memory_") => Release,
             Quick => Ci,
             Ci | Release => Release,
         };
