@@ -1,4 +1,4 @@
-//! Checks that each statement of docs/security.md has a test with its number, or an argument.
+//! Checks that each statement of the security reference has a test with its number, or an argument.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,7 +6,7 @@ use std::fs;
 use crate::files;
 use crate::steps::{Context, Report};
 
-const STATEMENTS: &str = "docs/security.md";
+const STATEMENTS: &str = "docs/security-reference.md";
 
 /// The numbers that may be argued instead of tested.
 const ARGUABLE: [u32; 5] = [2, 11, 31, 40, 46];
