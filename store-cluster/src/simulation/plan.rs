@@ -77,7 +77,7 @@ impl Plan {
 }
 
 /// The size of a seeded run: what `variable` says, or else what the tier `ci` plays. Below that
-/// tier, nothing is optimised, and a tenth of it is played.
+/// tier, a tenth of it is played.
 pub(super) fn sample_size(variable: &str, in_ci: u64) -> u64 {
     let is_ci = std::env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier != "quick");
     env_number(variable).unwrap_or(if is_ci { in_ci } else { in_ci.div_ceil(10) })
