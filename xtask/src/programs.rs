@@ -81,7 +81,8 @@ fn selection(context: &Context) -> Result<BTreeSet<String>, String> {
     for member in context.workspace.members() {
         for target in &member.targets {
             let tier = Tier::of(&context.workspace, member, target)?;
-            if tier > context.tier && !context.changed.contains(member.name.as_str()) {
+            let is_changed = context.changed.contains(member.name.as_str());
+            if context.tier == Tier::Quick && tier > Tier::Quick && !is_changed {
                 continue;
             }
 
@@ -316,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_builds_the_programs_of_its_tier_and_all_of_a_changed_package() {
+    fn a_quick_run_builds_its_own_programs_and_those_of_a_changed_package_and_ci_builds_all() {
         let builds = |tier, changed: &str, argument: &str| {
             let mut context = Context::new(Workspace::load().expect("cargo metadata"), tier, 1);
             context.changed.insert(changed.to_owned());
@@ -330,8 +331,7 @@ mod tests {
         assert!(!builds(Tier::Quick, "store-redis", "--test=mysql"));
         assert!(builds(Tier::Quick, "store-mysql", "--test=multi_primary"));
         assert!(builds(Tier::Ci, "", "--test=mysql") && builds(Tier::Ci, "", "--bin=xtask"));
-        assert!(!builds(Tier::Ci, "", "--test=containers"));
-        assert!(builds(Tier::Release, "", "--test=containers"));
+        assert!(builds(Tier::Ci, "", "--test=containers"));
     }
 
     #[test]

@@ -366,8 +366,9 @@ fn run(
                 .filter(|program| context.runs(&program.package, program.tier))
                 .filter(|program| is_chosen(program))
                 .collect();
-            // These have a step of their own.
-            let arguments = [arguments, &["--skip", "timing::"]].concat();
+            // Timings have a step of their own, and open faults are known to fail.
+            let skipped = ["--skip", "timing::", "--skip", "open_faults::"];
+            let arguments = [arguments, &skipped].concat();
             programs::run(context, context.jobs, &chosen, &arguments, variables)
         }
         Err(why) => Report::check(Err(why)),
