@@ -128,8 +128,8 @@ impl<S: SessionStore> Sharded<S> {
     }
 
     /// Calls each store that may have sessions of a subject, which is usually just one. If no
-    /// server is known to have placed them in another, that is only tried, and only if `tries_other`
-    /// says so for the properties of the first.
+    /// server is known to have placed them in another, that is only tried, and only if
+    /// `tries_other` says so for the properties of the first.
     async fn call_stores_of<'a, T>(
         &'a self,
         subject: &Subject,

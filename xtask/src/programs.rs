@@ -72,7 +72,8 @@ pub(crate) fn cargo_test(context: &Context) -> Command {
     command
 }
 
-/// The arguments that choose the test programs that run, and all those of a changed package.
+/// The arguments that choose the test programs to compile, and so to lint: all of them, or in the
+/// quick tier its own and those of a changed package.
 ///
 /// `--tests` would leave out the programs that run on request, and `--bins` would build each binary
 /// twice, also those that have no tests.

@@ -301,9 +301,10 @@ impl SessionsBuilder {
     /// Chooses whether a response waits for writes that it does not depend on, such as the time of
     /// last use.
     ///
-    /// By default they go on in the background with Redis, PostgreSQL and MySQL, unless the variable
-    /// `AWS_LAMBDA_FUNCTION_NAME` or `K_SERVICE` is set. Pass `false` on any other host that freezes
-    /// the process after a response, and `true` on a Knative service that keeps running.
+    /// By default they go on in the background with Redis, PostgreSQL and MySQL, unless the
+    /// variable
+    /// `AWS_LAMBDA_FUNCTION_NAME` or `K_SERVICE` is set. Pass `false` on any other host that
+    /// freezes the process after a response, and `true` on a Knative service that keeps running.
     ///
     /// ```
     /// # use session_core::Sessions;

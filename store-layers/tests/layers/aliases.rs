@@ -196,7 +196,8 @@ async fn the_store_of_the_unkeyed_alias_is_needed_only_if_a_server_writes_that()
     }
 }
 
-/// Lists and revokes a user's sessions while the other store hangs. Returns the time that each took.
+/// Lists and revokes a user's sessions while the other store hangs. Returns the time that each
+/// took.
 async fn wait_beside_a_hanging_store(stack: Stack, user: &str, hanging: usize) -> [Duration; 2] {
     let stores = scripted();
     let server = started_after(stack, &stores);

@@ -1,9 +1,9 @@
 //! Signing in as the user who is already signed in, as a switch of teams does.
 //!
 //! Such a handler may have no proof but the request's own session, and takes its ticket after it
-//! has loaded that. The ticket misses a sign-out in between, so the session is checked again: before
-//! the store admits the new one, and once more after that. Any later sign-out of the user finds the
-//! new session.
+//! has loaded that. The ticket misses a sign-out in between, so the session is checked again:
+//! before the store admits the new one, and once more after that. Any later sign-out of the user
+//! finds the new session.
 //!
 //! A tombstone does not say why its session has ended. So the check is left out for a handler that
 //! has changed the password itself: any other request then ends the session for its stamp.

@@ -9,7 +9,8 @@
 //! | exchanged | [`check_number`] | ends the session |
 //!
 //! A write can take effect although its caller gets an error. So the window in which a token can be
-//! repeated begins with the response to its exchange, which a second write records as an [`Answer`].
+//! repeated begins with the response to its exchange, which a second write records as an
+//! [`Answer`].
 
 use std::time::Duration;
 

@@ -167,8 +167,8 @@ impl<'a> Tab<'a> {
         }
     }
 
-    /// Takes the lock under which a phone replaces its tokens, as the guide advises. An app that only
-    /// refreshes may do without.
+    /// Takes the lock under which a phone replaces its tokens, as the guide advises. An app that
+    /// only refreshes may do without.
     async fn lock_tokens(&self, page: Page) -> Option<OwnedMutexGuard<()>> {
         let Visit { device, action, .. } = self.trace.visit;
         let replaces_tokens = matches!(

@@ -1,5 +1,5 @@
-//! Faults that need a new design. Each has its story in `stories/open`, which fails today, and random
-//! stories keep clear of them.
+//! Faults that need a new design. Each has its story in `stories/open`, which fails today, and
+//! random stories keep clear of them.
 //!
 //! ```text
 //! cargo test -p test-simulation -- --ignored open_faults::
@@ -96,7 +96,8 @@ fn a_password_form_from_two_tabs_keeps_the_entries() {
     replay_open("password-from-two-tabs");
 }
 
-/// One server has taken the ticket under a keyed alias, and the other judges it under an unkeyed one.
+/// One server has taken the ticket under a keyed alias, and the other judges it under an unkeyed
+/// one.
 #[test]
 #[ignore = "it is an open fault"]
 fn a_second_factor_is_accepted_under_the_other_alias_of_a_hidden_user() {

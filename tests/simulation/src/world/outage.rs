@@ -1,4 +1,5 @@
-//! Outages that last for a time, and in which a write may take effect after its caller got an error.
+//! Outages that last for a time, and in which a write may take effect after its caller got an
+//! error.
 
 use std::sync::Arc;
 use std::time::Duration;
