@@ -99,19 +99,32 @@ impl History<'_> {
             && sign_ins.iter().any(|trace| trace.ended >= since)
     }
 
+    /// The limit has refused a device that had no session to keep.
     fn was_refused_by_limit(&self, device: Device, since: Duration) -> bool {
-        self.since(device, since)
-            .any(|trace| is_refused_as(trace, "limit-reached"))
+        let is_signed_in =
+            |trace: &Trace| trace.visit.action.signs_in() && trace.outcome == Outcome::Done;
+        let has_signed_in = self.of(device).any(is_signed_in);
+
+        self.since(device, since).any(|trace| {
+            let action = trace.visit.action;
+            let has_left = action == Action::SignOutAndIn || action.ends_own_session();
+            is_refused_as(trace, "limit-reached") && (has_left || !has_signed_in)
+        })
     }
 
-    /// The user has signed out their other devices, or changed the password on one. Or a handler
-    /// has ended its own session for them, and an outage has come before its sign-in.
+    /// The user has signed out their other devices, or changed the password on one. Or they have
+    /// signed out everywhere here, and an outage has come before the sign-in.
     fn was_asked_for(&self, device: Device, since: Duration) -> bool {
-        let mut elsewhere = others(device).flat_map(|other| self.since(other, since));
-        let mut here = self.since(device, since);
+        let ends_others = |trace: &Trace| {
+            let has_run = trace.has_failed || !is_refused_as(trace, "not-signed-in");
+            trace.visit.action.ends_other_sessions() && has_run
+        };
+        let has_only_signed_out = |trace: &Trace| {
+            trace.visit.action == Action::SignOutEverywhereAndIn && trace.has_failed
+        };
 
-        elsewhere.any(|trace| trace.visit.action.ends_other_sessions())
-            || here.any(|trace| trace.visit.action.ends_own_session() && trace.has_failed)
+        others(device).any(|other| self.since(other, since).any(ends_others))
+            || self.since(device, since).any(has_only_signed_out)
     }
 
     /// A response with new credentials was really lost (E26). That is no excuse if the request was
@@ -126,16 +139,28 @@ impl History<'_> {
                     && !later.met_outage
                     && !later.met_delays
             };
-            lost.visit.is_lost && lost.has_new_credentials && !self.of(device).any(is_made_good)
+            lost.visit.is_lost
+                && self.replaces_credentials(lost)
+                && !self.of(device).any(is_made_good)
         })
     }
 
+    /// Returns `false` if the earlier credentials must go on working without the response.
+    fn replaces_credentials(&self, trace: &Trace) -> bool {
+        let action = trace.visit.action;
+        let is_strict_refresh =
+            action == Action::Refresh && !self.setup.has(Feature::ForgivingRefresh);
+        trace.has_new_credentials
+            && (is_strict_refresh || action.signs_in() || action.revokes_credentials())
+    }
+
     /// The time at which the user last gave their password on a device. Nothing before that excuses
-    /// a sign-out.
+    /// a sign-out, unless the limit has refused the sign-in.
     fn signed_in_at(&self, device: Device) -> Duration {
         let sign_ins = self
             .of(device)
-            .filter(|trace| trace.visit.action.needs_no_session() && !trace.visit.is_lost);
+            .filter(|trace| trace.visit.action.needs_no_session() && !trace.visit.is_lost)
+            .filter(|trace| !is_refused_as(trace, "limit-reached"));
         sign_ins.map(|trace| trace.began).max().unwrap_or_default()
     }
 
