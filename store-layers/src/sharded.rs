@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
-use futures_util::future::{BoxFuture, join, join_all};
+use futures_util::future::{join, join_all, try_join_all};
 use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::Feed;
 use session_core::store::{
@@ -77,6 +77,14 @@ struct Shared<S> {
     facts: Derived<CombinedFacts>,
 }
 
+/// The further stores of one subject.
+struct Others<'a, S> {
+    required: Vec<&'a S>,
+    /// Those that have its sessions only if a server writes unkeyed aliases without announcing it,
+    /// as earlier releases do. Their outage must not affect the subject.
+    unannounced: Vec<&'a S>,
+}
+
 impl<S: SessionStore> Sharded<S> {
     /// Spreads users over these stores.
     ///
@@ -127,20 +135,11 @@ impl<S: SessionStore> Sharded<S> {
         self.store_of(self.facts().sharding.shard_of(subject))
     }
 
-    /// Calls each store that may have sessions of a subject, which is usually just one. If no
-    /// server is known to have placed them in another, that is only tried, and only if
-    /// `tries_other` says so for the properties of the first.
-    async fn call_stores_of<'a, T>(
-        &'a self,
-        subject: &Subject,
-        tries_other: impl Fn(&StoreFacts) -> bool,
-        call: impl Fn(&'a S) -> BoxFuture<'a, Result<T, StoreError>>,
-    ) -> Vec<Result<T, StoreError>> {
-        let shard = self.facts().sharding.shard_of(subject);
-        let store = self.store_of(shard);
-        let first = call(store).await;
-
-        // A store that has replied is open, so the properties say by now all that they ever will.
+    /// The stores besides `first` that may have sessions of a subject. Usually there is none.
+    ///
+    /// Ask after `first` has replied. It is open then, so the properties say all that they ever
+    /// will.
+    fn other_stores(&self, subject: &Subject, first: Shard) -> Others<'_, S> {
         let combined = self.combined_facts();
         let sharding = &combined.facts.sharding;
         let own = self.index_of(sharding.shard_of(subject));
@@ -148,29 +147,24 @@ impl<S: SessionStore> Sharded<S> {
         // If the stores are encrypted one by one, a server that started before them places hidden
         // users without the sharding key, and one that started after them with it.
         let other_sharding = sharding.with_unkeyed_users(!sharding.has_unkeyed_users());
-        let other = self.index_of(other_sharding.shard_of(subject));
-        let facts = store.facts();
+        let of_alias = self.index_of(other_sharding.shard_of(subject));
+        let announced = self.store_of(first).facts().has_unkeyed_aliases.as_ref();
 
-        let mut required = Vec::new();
-        let mut optional = Vec::new();
-        for (index, store) in self.0.stores.iter().enumerate() {
-            if index == self.index_of(shard) {
-                continue;
-            }
-
-            let may_have_aliases = index == other || !combined.knows_sharding;
-            let has_aliases = may_have_aliases && is_set(facts.has_unkeyed_aliases.as_ref());
-            if index == own || combined.shardings_differ || has_aliases {
-                required.push(call(store));
-            } else if may_have_aliases && tries_other(facts) {
-                optional.push(briefly(facts, call(store)));
+        let mut others = Others {
+            required: Vec::new(),
+            unannounced: Vec::new(),
+        };
+        let stores = self.0.stores.iter().enumerate();
+        for (index, store) in stores.filter(|(index, _)| *index != self.index_of(first)) {
+            let may_have_alias =
+                announced.is_some() && (index == of_alias || !combined.knows_sharding);
+            if index == own || combined.shardings_differ || may_have_alias && is_set(announced) {
+                others.required.push(store);
+            } else if may_have_alias {
+                others.unannounced.push(store);
             }
         }
-
-        let (mut outcomes, tried) = join(join_all(required), join_all(optional)).await;
-        outcomes.push(first);
-        outcomes.extend(tried.into_iter().flatten().filter(Result::is_ok));
-        outcomes
+        others
     }
 
     pub(crate) fn all(&self) -> Vec<&dyn SessionStore> {
@@ -248,14 +242,27 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
     }
 
     async fn sessions_of(&self, subject: &Subject) -> Result<Vec<(SessionId, Record)>, StoreError> {
-        let has_hidden_users = |facts: &StoreFacts| is_set(facts.has_hidden_users.as_ref());
-        let outcomes = self
-            .call_stores_of(subject, has_hidden_users, |store| {
-                store.sessions_of(subject)
-            })
-            .await;
-        let lists = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
-        Ok(lists.into_iter().flatten().collect())
+        let shard = self.facts().sharding.shard_of(subject);
+        let first = self.store_of(shard);
+        let mut listed = first.sessions_of(subject).await?;
+
+        let mut others = self.other_stores(subject, shard);
+        if !is_set(first.facts().has_hidden_users.as_ref()) {
+            others.unannounced.clear();
+        }
+
+        let required = others
+            .required
+            .iter()
+            .map(|store| store.sessions_of(subject));
+        let unannounced = others
+            .unannounced
+            .iter()
+            .map(|store| probe(*store, subject));
+        let (lists, more) = join(try_join_all(required), join_all(unannounced)).await;
+        listed.extend(lists?.into_iter().flatten());
+        listed.extend(more.into_iter().flatten().flatten());
+        Ok(listed)
     }
 
     async fn revoke(
@@ -263,11 +270,26 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
         subject: &Subject,
         except: Option<SessionId>,
     ) -> Result<Vec<SessionId>, StoreError> {
-        // Sessions can outlive the entry by which a server is known to hide users.
-        let is_encrypted = |facts: &StoreFacts| facts.has_hidden_users.is_some();
-        let revokes =
-            self.call_stores_of(subject, is_encrypted, |store| store.revoke(subject, except));
-        combined::revoked(revokes.await)
+        let shard = self.facts().sharding.shard_of(subject);
+        let first = self.store_of(shard).revoke(subject, except).await;
+
+        // Unlike a list, a revoke looks even if no server hides users: sessions can outlive the
+        // entry of their server in the list of keys.
+        let others = self.other_stores(subject, shard);
+        let required = others
+            .required
+            .iter()
+            .map(|store| store.revoke(subject, except));
+        let unannounced = others.unannounced.iter().map(|store| async move {
+            let listed = probe(*store, subject).await?;
+            let revoked = store.revoke(subject, except).await;
+            (revoked.is_ok() || !listed.is_empty()).then_some(revoked)
+        });
+
+        let (mut outcomes, more) = join(join_all(required), join_all(unannounced)).await;
+        outcomes.push(first);
+        outcomes.extend(more.into_iter().flatten());
+        combined::revoked(outcomes)
     }
 
     fn load_now(&self, id: SessionId) -> Option<Record> {
@@ -337,6 +359,13 @@ impl<S: SessionStore> Scan for Sharded<S> {
     async fn count(&self) -> Result<u64, StoreError> {
         combined::count(&self.all()).await
     }
+}
+
+/// Lists a subject's sessions in a store that it can do without. `None` if that store is down.
+async fn probe(store: &impl SessionStore, subject: &Subject) -> Option<Vec<(SessionId, Record)>> {
+    briefly(store.facts(), store.sessions_of(subject))
+        .await?
+        .ok()
 }
 
 fn is_set(flag: Option<&Arc<AtomicBool>>) -> bool {
