@@ -302,9 +302,8 @@ impl SessionsBuilder {
     /// last use.
     ///
     /// By default they go on in the background with Redis, PostgreSQL and MySQL, unless the
-    /// variable
-    /// `AWS_LAMBDA_FUNCTION_NAME` or `K_SERVICE` is set. Pass `false` on any other host that
-    /// freezes the process after a response, and `true` on a Knative service that keeps running.
+    /// variable `AWS_LAMBDA_FUNCTION_NAME` or `K_SERVICE` is set. Pass `false` on any other host
+    /// that freezes the process after a response, and `true` on a Knative service that runs on.
     ///
     /// ```
     /// # use session_core::Sessions;

@@ -2,7 +2,7 @@
 
 use session_core::{EndCause, EventKind, LimitPolicy, SessionHandle, Sessions};
 use test_example::{Db, User};
-use test_intercept::Verb;
+use test_intercept::{Fault, Verb};
 
 use crate::support::{Jar, World, assert_fails, at_most};
 
@@ -68,6 +68,44 @@ async fn a_sign_in_that_has_evicted_somebody_is_not_refused() {
     signing_in.await.unwrap().unwrap();
     world.answer(&laptop, &mut jar).await;
     assert!(is_signed_in(&world, &mut jar).await);
+}
+
+/// Its second attempt ends the session of the first, which is no eviction.
+#[tokio::test]
+async fn a_sign_in_whose_reply_is_lost_does_not_outrun_a_sign_out() {
+    let (world, _) = World::with_users();
+    let jar = world.signed_in("alice").await;
+    let (stolen, alice) = let_in(&world, &jar).await;
+
+    let mut pause = world.store.pause(&[Verb::SignIn]);
+    let signing_in = tokio::spawn(stolen.sign_in_as(&alice).into_future());
+    pause.arrival().await;
+    world.request(&jar).sign_out().await.unwrap();
+    world.store.fail(Verb::SignIn, Fault::AnswerLost);
+    drop(pause);
+
+    assert_fails!(signing_in.await.unwrap(), Revoked);
+    assert!(world.stored_of("alice").await.is_empty());
+}
+
+#[tokio::test]
+async fn a_sign_in_that_evicts_somebody_does_not_outrun_a_renewal() {
+    let (world, _) = World::with_users();
+    world.signed_in("alice").await;
+    let mut owner = world.signed_in("alice").await;
+    let (copy, alice) = let_in(&world, &owner).await;
+
+    let mut pause = world.store.pause(&[Verb::SignIn]);
+    let sign_in = copy
+        .sign_in_as(&alice)
+        .limit(at_most(1, LimitPolicy::EndOldest));
+    let signing_in = tokio::spawn(sign_in.into_future());
+    pause.arrival().await;
+    world.renew(&mut owner).await;
+    drop(pause);
+
+    assert_fails!(signing_in.await.unwrap(), Revoked);
+    assert!(is_signed_in(&world, &mut owner).await);
 }
 
 #[tokio::test]

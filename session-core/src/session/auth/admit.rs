@@ -72,6 +72,7 @@ impl SessionHandle {
         let mut ticket = sign_in.proof.clone();
         let mut failure = StoreError::new(store.facts().name, ErrorKind::Unavailable);
         let mut attempts = Attempts::new(store.facts());
+        let mut in_doubt = Vec::new();
         loop {
             // New in each attempt: an earlier one whose reply was lost may have taken the id.
             let token = SessionToken {
@@ -96,7 +97,7 @@ impl SessionHandle {
             {
                 Ok(SignInOutcome::Admitted { record, ended }) => {
                     sessions.report_ends(EndCause::Limit, &ended, subject);
-                    let has_evicted = !ended.is_empty();
+                    let has_evicted = ended.iter().any(|id| !in_doubt.contains(id));
                     return Ok(Admitted {
                         token,
                         record,
@@ -109,6 +110,7 @@ impl SessionHandle {
                 Ok(SignInOutcome::Exists) => {}
                 // If this attempt created a session, the next attempt ends it.
                 Err(error) if error.applied() == Applied::Unknown => {
+                    in_doubt.push(token.id);
                     ticket = ticket.next_attempt();
                     failure = error;
                 }

@@ -8,8 +8,8 @@
 //! A tombstone does not say why its session has ended. So the check is left out for a handler that
 //! has changed the password itself: any other request then ends the session for its stamp.
 
+use super::admit::Admitted;
 use super::current_user::Stamp;
-use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
@@ -77,7 +77,7 @@ impl SessionHandle {
         &self,
         own: Option<&Live>,
         user: &Subject,
-        new: Option<SessionId>,
+        new: Option<&Admitted>,
     ) -> Result<(), SessionError> {
         let Some(own) = own else {
             return Ok(());
@@ -93,7 +93,7 @@ impl SessionHandle {
         &self,
         own: &Live,
         user: &Subject,
-        new: Option<SessionId>,
+        new: Option<&Admitted>,
     ) -> Result<bool, SessionError> {
         let sessions = self.sessions();
         let has_expired_at = |time: Timestamp| sessions.expires_at(&own.record) <= time;
@@ -101,6 +101,9 @@ impl SessionHandle {
         match self.load_again(own).await? {
             Loaded::Usable(_) => Ok(false),
             Loaded::Refused(..) => Ok(true),
+            // The limit may have ended it for the session that this sign-in has evicted in turn. A
+            // refusal would then leave neither device signed in.
+            Loaded::Gone(_) if new.is_some_and(|new| new.has_evicted) => Ok(false),
             Loaded::Gone(None) => Ok(!has_expired_at(sessions.now())),
             Loaded::Gone(Some(ended)) if ended.secrets.is_empty() => Ok(!has_expired_at(ended.at)),
 
@@ -108,6 +111,7 @@ impl SessionHandle {
             // which began during its life.
             Loaded::Gone(Some(ended)) => {
                 let life = own.record.created_at()..=ended.at;
+                let new = new.map(|new| new.token.id);
                 let listed = sessions.store().sessions_of(user).await?;
                 let has_successor = listed
                     .iter()

@@ -12,7 +12,7 @@ use crate::session::request::state::visible_entries;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved;
 use crate::store::record::Record;
-use crate::store::{Change, LoadOutcome};
+use crate::store::{Change, ErrorKind, LoadOutcome};
 use crate::value::JsonText;
 
 impl SessionHandle {
@@ -72,7 +72,7 @@ impl SessionHandle {
             return Ok(live.record.clone());
         };
 
-        // Tried twice, because a failure costs the user their entries.
+        // Tried twice, because a failure costs the user this sign-in.
         let mut loaded = self.sessions().load_unchecked(source.id).await;
         if loaded.is_err() {
             loaded = self.sessions().load_unchecked(source.id).await;
@@ -91,6 +91,8 @@ impl SessionHandle {
             }
             Ok(LoadOutcome::Live(present)) => Some(present),
             _ if has_changed_stamp => return Ok(live.record.clone()),
+            // The previous session is still there, so a retry of the sign-in keeps its entries.
+            Err(error) if error.kind() == ErrorKind::Unavailable => return Err(error.into()),
             // It was signed out, or may have been: only the request's own edits are kept.
             Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) | Err(_) => None,
         };

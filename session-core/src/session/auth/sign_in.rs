@@ -10,7 +10,6 @@
 
 use futures_util::future::{BoxFuture, join};
 
-use super::admit::Admitted;
 use super::own_sign_in::Own;
 use super::sign_in_options::{Options, SignIn};
 use crate::id::SessionId;
@@ -263,24 +262,22 @@ impl SessionHandle {
 
         let mut before = self.before(&sign_in);
         let admitted = self.admit_with_fallbacks(&sign_in, &mut before).await;
-        let Admitted {
-            token,
-            record,
-            has_evicted,
-        } = admitted.inspect_err(|_| {
+        let admitted = admitted.inspect_err(|_| {
             // The request goes on with its previous session, and gets its edits back.
             self.state(|state| {
                 state.pending = before.pending.clone().followed_by(&state.pending);
             });
         })?;
 
-        // The previous session, or the provider's, may have ended in the meantime. But a sign-in
-        // that has taken another session's place must keep it, or neither would be signed in.
-        let own = own.filter(|_| !has_evicted);
-        let live = Live::of_cookie(token.id, &token.secret, record);
+        // The previous session, or the provider's, may have ended in the meantime.
+        let live = Live::of_cookie(
+            admitted.token.id,
+            &admitted.token.secret,
+            admitted.record.clone(),
+        );
         let (kept, unrevoked) = join(
             self.with_current_entries(&sign_in, &before, &live, has_changed_stamp),
-            self.require_unrevoked(own.as_ref(), user, Some(live.id)),
+            self.require_unrevoked(own.as_ref(), user, Some(&admitted)),
         )
         .await;
         let valid = match &sign_in.options.provider {
@@ -305,7 +302,7 @@ impl SessionHandle {
         };
 
         sessions.report_for_record(EventKind::SignedIn, live.id, &record);
-        self.state(|state| state.begin(token, record));
+        self.state(|state| state.begin(admitted.token, record));
 
         for id in before.ends {
             // If this fails, the next request ends the sessions that are left.

@@ -106,14 +106,17 @@ impl SessionHandle {
     /// number can be repeated until its successor is exchanged.
     #[doc(hidden)]
     pub async fn start_window(&self, number: u32) {
-        let is_unanswered = |live: &Live| Answer::of(&live.record) == Some(Answer(number, None));
+        let is_unanswered = |live: &Live| Answer::of(&live.record) == Some(Answer::pending(number));
         let Some(live) = self.live().filter(is_unanswered) else {
             return;
         };
 
         let sessions = self.sessions().clone();
         let task = Task::Answer(live.id, number);
-        let answer = Answer(number, Some(sessions.now().as_millis()));
+        let answer = Answer {
+            spent: number,
+            at: Some(sessions.now().as_millis()),
+        };
         let work = async move {
             if let Ok(change) = Change::new().set_reserved(ANSWERED, &answer) {
                 let _ = retry::apply(&sessions, live.id, &change, &live.record).await;
@@ -229,7 +232,7 @@ fn change_for(
 ) -> Result<Change, SessionError> {
     let mut change = Change::new().set_reserved(REFRESH, &exchange)?;
     if let Some(spent) = exchange.spent.filter(|_| repeats.needs_answers()) {
-        change = change.set_reserved(ANSWERED, &Answer(spent, None))?;
+        change = change.set_reserved(ANSWERED, &Answer::pending(spent))?;
     }
 
     let (name, text) = reserved::entry(REFRESHED, earlier)?;

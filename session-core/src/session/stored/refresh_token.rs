@@ -46,7 +46,7 @@ pub(crate) fn check_number(
     now: Timestamp,
     repeats: Repeats,
 ) -> Result<NumberCheck, SessionError> {
-    let last = Exchange::last_of(record)?.dated_by(Answer::of(record), now);
+    let last = Exchange::last_of(record)?.dated_by(Answer::of(record), presented, now);
     let earlier = reserved::read(record, REFRESHED).unwrap_or_default();
     Ok(last.check(earlier, presented, now, repeats))
 }
@@ -69,14 +69,24 @@ impl Repeats {
     }
 }
 
-/// A number that was exchanged, and the time of the response in milliseconds, once there is one.
+/// The response to an exchange.
 ///
 /// Earlier releases neither read nor write it, so it counts only if it has the number of the last
-/// exchange. For the same reason, it can be written without a guard.
+/// exchange. It is written without a guard, which a thief could make fail. If a late one overwrites
+/// that of the next exchange, that exchange's window starts at its own time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Answer(pub(crate) u32, pub(crate) Option<u64>);
+pub(crate) struct Answer {
+    /// The number that was exchanged.
+    pub(crate) spent: u32,
+    /// The time in milliseconds; `None` while there is no response.
+    pub(crate) at: Option<u64>,
+}
 
 impl Answer {
+    pub(crate) const fn pending(spent: u32) -> Self {
+        Self { spent, at: None }
+    }
+
     pub(crate) fn of(record: &Record) -> Option<Self> {
         reserved::read(record, ANSWERED)
     }
@@ -128,15 +138,18 @@ impl Exchange {
         }
     }
 
-    /// This exchange at the time of its response. Until there is one, its window has not begun.
-    fn dated_by(self, answer: Option<Answer>, now: Timestamp) -> Self {
-        match answer {
-            Some(Answer(number, at)) if Some(number) == self.spent => Self {
-                at: self.at.max(at.unwrap_or(now.as_millis())),
-                ..self
-            },
-            _ => self,
-        }
+    /// This exchange at the time of its response. Without one, a repeat of its number is in time.
+    fn dated_by(self, answer: Option<Answer>, presented: u32, now: Timestamp) -> Self {
+        let Some(answer) = answer.filter(|answer| Some(answer.spent) == self.spent) else {
+            return self;
+        };
+
+        let at = match answer.at {
+            Some(at) => at.max(self.at),
+            None if presented == answer.spent => now.as_millis(),
+            None => self.at,
+        };
+        Self { at, ..self }
     }
 
     /// Judges a number that is presented after this exchange.
@@ -350,16 +363,18 @@ mod tests {
             at: 1000,
         };
 
-        for (stored, expected) in [
-            ("[7,null]", 9000),
-            ("[7,5000]", 5000),
+        for (stored, presented, expected) in [
+            (r#"{"spent":7,"at":null}"#, 7, 9000),
+            (r#"{"spent":7,"at":5000}"#, 7, 5000),
+            // The use of the successor must not revive 7.
+            (r#"{"spent":7,"at":null}"#, 8, 1000),
             // A released server has exchanged 7 since.
-            ("[6,null]", 1000),
-            ("[6,5000]", 1000),
+            (r#"{"spent":6,"at":null}"#, 7, 1000),
+            (r#"{"spent":6,"at":5000}"#, 7, 1000),
         ] {
-            let answer = serde_json::from_str(stored).ok();
-            let dated = exchange.dated_by(answer, Timestamp::from_millis(9000));
-            assert_eq!(dated.at, expected, "{stored}");
+            let answer = Some(serde_json::from_str(stored).unwrap());
+            let dated = exchange.dated_by(answer, presented, Timestamp::from_millis(9000));
+            assert_eq!(dated.at, expected, "{stored}, {presented}");
         }
     }
 
