@@ -10,8 +10,9 @@ use session_core::store::{Freshness, LoadOutcome, Remember, SessionId, SessionSt
 use store_mysql::MySqlStore;
 use store_mysql::sqlx::{Connection as _, MySqlConnection, raw_sql};
 use test_servers::{MySqlServer, eventually};
+use test_support::relay::rewrite;
 use test_support::sessions::{fresh_subject, live, user, visitor};
-use test_support::time::TIME_LIMIT;
+use test_support::time::{TIME_LIMIT, after_outage};
 
 /// The timeout of calls that may go to a node that hangs.
 const SHORT: Duration = Duration::from_secs(2);
@@ -122,4 +123,60 @@ async fn a_partitioned_node_answers_with_an_error_and_never_with_an_ended_sessio
         let (has_answered, ()) = tokio::join!(stays_ended(&on_victim, ended), pause);
         assert!(!has_answered);
     }
+}
+
+/// Starts two nodes of Galera, and a store on the second, which goes on without the first.
+async fn galera() -> (MySqlServer, MySqlServer, MySqlStore) {
+    let [first, second] = MySqlServer::galera(&["innodb-flush-log-at-trx-commit=2"]);
+    let builder = MySqlStore::builder(second.url()).time_limit(TIME_LIMIT);
+    builder.migrate().await.unwrap();
+    let store = builder.connect().await.unwrap();
+    (first, second, store)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_restarts_without_galera_is_refused_until_it_has_left_for_good() {
+    let (mut node, _other, on_other) = galera().await;
+    let builder = MySqlStore::builder(node.url()).time_limit(TIME_LIMIT);
+    let store = builder.connect().await.unwrap();
+    let (ended, kept) = (visitor(&store).await, visitor(&store).await);
+    // A kill must not lose the sessions.
+    run(&node, "FLUSH ENGINE LOGS").await;
+
+    for setting in ["wsrep-on=OFF", "wsrep-provider=none"] {
+        node.kill();
+        end(&on_other, ended).await;
+        node.restart_with(&[setting]);
+
+        let error = store.load(ended, Freshness::Source).await.unwrap_err();
+        assert!(error.in_words().contains("Galera"), "{setting}: {error:?}");
+        store.delete(kept, Remember::Id).await.unwrap_err();
+    }
+
+    node.kill();
+    node.restart_with(&["wsrep-on=OFF", "wsrep-cluster-address="]);
+    let loaded = after_outage(async || store.load(kept, Freshness::Source).await);
+    assert!(matches!(loaded.await, Ok(LoadOutcome::Live(_))));
+}
+
+/// ProxySQL sets `wsrep_sync_wait` on the node that gets a read only if the value is a number.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lagging_node_is_not_read_behind_a_proxy_that_drops_expressions() {
+    let (node, _other, on_other) = galera().await;
+    let proxy = rewrite(node.port(), "@@wsrep_sync_wait", "0 #").await;
+    let url = format!("mysql://root@127.0.0.1:{proxy}/app?ssl-mode=DISABLED");
+    let id = visitor(&on_other).await;
+    let connect = async || MySqlStore::builder(&*url).time_limit(SHORT).connect().await;
+    let store = after_outage(connect).await.unwrap();
+    let is_live = async || {
+        let loaded = store.load(id, Freshness::Source).await;
+        matches!(loaded, Ok(LoadOutcome::Live(_)))
+    };
+    eventually("the node has the session", is_live).await;
+
+    let mut backup = MySqlConnection::connect(&node.url()).await.unwrap();
+    let lock = raw_sql("FLUSH TABLES WITH READ LOCK");
+    lock.execute(&mut backup).await.unwrap();
+    end(&on_other, id).await;
+    assert!(!stays_ended(&store, id).await);
 }

@@ -47,3 +47,16 @@ async fn a_server_that_refuses_to_say_whether_it_is_in_a_cluster_is_an_ordinary_
     let builder = rewriting(&server, "'wsrep_on'", "refused").await;
     visitor(&try_open(builder).await.unwrap(), HOUR).await;
 }
+
+/// ProxySQL refuses a read that its rules send to a reader once the connection has made settings.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_that_proxysql_refuses_is_not_taken_for_missing_tables() {
+    let server = MySqlServer::start(&[]);
+    open(&server).await;
+    let read = "SELECT 1 FROM session_meta WHERE additions >= 0";
+    let refusal = "SIGNAL SQLSTATE '45000' SET MYSQL_ERRNO=9006;";
+
+    let error = rewriting(&server, read, refusal).await.migrate().await;
+    let why = error.unwrap_err().in_words();
+    assert!(why.contains("ProxySQL"), "{why}");
+}

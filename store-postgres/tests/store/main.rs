@@ -15,4 +15,5 @@ mod poolers;
 mod privileges;
 mod rds_proxy;
 mod scale;
+mod settings;
 mod tables;

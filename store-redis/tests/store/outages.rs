@@ -16,7 +16,7 @@ use test_support::sessions::{
 };
 use test_support::time::times_out;
 
-use crate::support::{builder_at, connect, start};
+use crate::support::{builder_at, connect, replica_of, start};
 
 fn unavailable<T: std::fmt::Debug>(reply: Result<T, StoreError>) -> Applied {
     let error = reply.expect_err("the server is unreachable");
@@ -122,14 +122,7 @@ async fn a_server_that_became_a_replica_gets_no_writes_and_no_reads() {
 #[tokio::test]
 async fn too_few_replicas_leave_a_change_in_doubt() {
     let master = RedisServer::start(&[]);
-    let port = master.port().to_string();
-    let mut replica = RedisServer::start(&["--replicaof", "127.0.0.1", &port]);
-    let is_up = async || {
-        replica
-            .ask(&["INFO", "replication"])
-            .contains("master_link_status:up")
-    };
-    eventually("the replica follows", is_up).await;
+    let mut replica = replica_of(&master).await;
     let store = builder_at(&master.url())
         .replicas_ack(1)
         .connect()

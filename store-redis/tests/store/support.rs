@@ -2,7 +2,7 @@
 
 use session_core::store::{SessionId, StoreError, Subject};
 use store_redis::{RedisStore, RedisStoreBuilder};
-use test_servers::{RedisCluster, RedisServer};
+use test_servers::{RedisCluster, RedisServer, eventually};
 use test_support::time::TIME_LIMIT;
 
 /// The options of a store on a server.
@@ -51,4 +51,27 @@ pub(crate) fn steady_cluster() -> RedisCluster {
         assert_eq!(master.ask(&long_timeout), "OK");
     }
     cluster
+}
+
+/// Starts a replica, and waits until it follows its master.
+pub(crate) async fn replica_of(master: &RedisServer) -> RedisServer {
+    let replica = RedisServer::start(&["--replicaof", "127.0.0.1", &master.port().to_string()]);
+    eventually("the replica follows", async || {
+        let info = replica.ask(&["INFO", "replication"]);
+        info.contains("master_link_status:up")
+    })
+    .await;
+    replica
+}
+
+/// A URL with these ports of this machine.
+pub(crate) fn url_of(scheme: &str, ports: &[u16]) -> String {
+    let addresses = Vec::from_iter(ports.iter().map(|port| format!("127.0.0.1:{port}")));
+    format!("{scheme}://{}", addresses.join(","))
+}
+
+/// The ports in as many orders as it takes for each to be in each place.
+pub(crate) fn rotations(ports: &[u16]) -> Vec<Vec<u16>> {
+    let rotated = |first| [&ports[first..], &ports[..first]].concat();
+    (0..ports.len()).map(rotated).collect()
 }

@@ -76,6 +76,12 @@ async fn what_is_wrong_is_named_and_no_password_is_shown() {
         ("redis://:hunter2@db:port", "port"),
         ("redis://:hunter2@db/shop", "database"),
         ("redis://:hunter2@127.0.0.1:1?prefix=a%20b", "prefix"),
+        (
+            "redis+sentinel://:hunter2@a/shop",
+            "write redis-sentinel://",
+        ),
+        ("redis-sentinel://:hunter2@a/0#shop", "master's name"),
+        ("postgres://me:hunter2@db/app?host=a,b", "several hosts"),
         ("postgres://me:hunt/er2@db/app", "%2F"),
         ("postgres://me:hunt#er2@db/app", "%23"),
         ("postgres://me:hunter2@a,b/app", "several hosts"),

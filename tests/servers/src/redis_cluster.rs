@@ -50,13 +50,32 @@ impl RedisCluster {
     /// If it cannot be started.
     #[must_use]
     pub fn start(with_replicas: bool) -> Self {
-        let servers = |count: usize| -> Vec<_> { (0..count).map(|_| node()).collect() };
+        let servers = |count: usize| -> Vec<_> {
+            (0..count)
+                .map(|_| on_free_port(|port| node(port, "1000")).unwrap())
+                .collect()
+        };
         let cluster = Self {
             masters: servers(3),
             replicas: servers(if with_replicas { 3 } else { 0 }),
         };
         form(&addresses(&cluster.masters), &addresses(&cluster.replicas));
         cluster
+    }
+
+    /// Starts a master on each of these ports. None takes another for lost, however slow it is.
+    ///
+    /// # Panics
+    ///
+    /// If it cannot be started.
+    #[must_use]
+    pub fn start_at(ports: &[u16]) -> Self {
+        let masters = Vec::from_iter(ports.iter().map(|port| node(*port, "600000").unwrap()));
+        form(&addresses(&masters), &[]);
+        Self {
+            masters,
+            replicas: Vec::new(),
+        }
     }
 
     /// Makes a cluster of running servers that know nothing of each other, waits until it is up,
@@ -139,14 +158,14 @@ fn form(masters: &[SocketAddr], replicas: &[SocketAddr]) {
     assert!(is_up, "the cluster does not come up");
 }
 
-fn node() -> RedisServer {
+fn node(port: u16, timeout_millis: &str) -> Result<RedisServer, String> {
     let arguments = [
         ["--cluster-enabled", "yes"],
-        ["--cluster-node-timeout", "1000"],
+        ["--cluster-node-timeout", timeout_millis],
         ["--cluster-config-file", "nodes.conf"],
         ["--save", ""],
     ];
-    on_free_port(|port| RedisServer::run(port, arguments.as_flattened(), "")).unwrap()
+    RedisServer::run(port, arguments.as_flattened(), "")
 }
 
 fn done(node: SocketAddr, words: &[&str]) {

@@ -60,7 +60,7 @@ impl RedisSentinel {
             RedisServer::start(&[&follows[..], &AT_ONCE].concat())
         };
         let replicas = [replica(), replica()];
-        let sentinels: Vec<_> = (0..3).map(|_| sentinel(&port)).collect();
+        let sentinels: Vec<_> = (0..3).map(|_| sentinel(&port, "")).collect();
         wait_until_up(&addresses(&replicas), &addresses(&sentinels));
         let servers = replicas.into_iter().chain([master]).collect();
         Self { servers, sentinels }
@@ -73,7 +73,7 @@ impl RedisSentinel {
     /// If it cannot be started.
     #[must_use]
     pub fn single(master: &RedisServer) -> RedisServer {
-        let sentinel = sentinel(&master.port().to_string());
+        let sentinel = sentinel(&master.port().to_string(), "");
         for setting in ["down-after-milliseconds", "failover-timeout"] {
             assert_eq!(
                 sentinel.ask(&["SENTINEL", "SET", NAME, setting, "60000"]),
@@ -81,6 +81,24 @@ impl RedisSentinel {
             );
         }
         sentinel
+    }
+
+    /// Starts a sentinel that names the master on this port since this epoch. It tells no other
+    /// sentinel about itself, as in a partition, and fails over only when it is told to.
+    ///
+    /// # Panics
+    ///
+    /// If it cannot be started.
+    #[must_use]
+    pub fn partitioned(master: u16, epoch: u64) -> RedisServer {
+        let more = format!(
+            "sentinel current-epoch {epoch}\n\
+             sentinel config-epoch {NAME} {epoch}\n\
+             sentinel rename-command {NAME} PUBLISH ECHO\n\
+             sentinel down-after-milliseconds {NAME} 60000\n\
+             sentinel failover-timeout {NAME} 60000\n"
+        );
+        sentinel(&master.to_string(), &more)
     }
 
     /// Makes the first of these running servers the master, the others its replicas, has the
@@ -175,11 +193,11 @@ fn wait_until_up(replicas: &[SocketAddr], sentinels: &[SocketAddr]) {
     assert!(are_up, "the sentinels do not come up");
 }
 
-fn sentinel(master: &str) -> RedisServer {
+fn sentinel(master: &str, more: &str) -> RedisServer {
     let configuration = format!(
         "sentinel monitor {NAME} 127.0.0.1 {master} 2\n\
          sentinel down-after-milliseconds {NAME} 1000\n\
-         sentinel failover-timeout {NAME} 3000\n"
+         sentinel failover-timeout {NAME} 3000\n{more}"
     );
     on_free_port(|port| RedisServer::run(port, &["--sentinel"], &configuration)).unwrap()
 }

@@ -61,6 +61,7 @@ if ! [ -e made ]; then
     printf '%s\n' 'SET sql_log_bin = 0;' 'CREATE DATABASE IF NOT EXISTS app;' >init.sql
     : >made
 fi
+[ -e settings ] && set -- "$@" $(cat settings)
 exec "$server" --no-defaults --datadir="$PWD/data" --socket="$PWD/socket" --init-file="$PWD/init.sql" "$@"
 "#;
 
@@ -153,6 +154,17 @@ impl MySqlServer {
             "MariaDB does not start again: {}",
             self.process.log()
         );
+    }
+
+    /// As [`MySqlServer::restart`], with settings (`name=value`) that override those of its start.
+    ///
+    /// # Panics
+    ///
+    /// If it does not start.
+    pub fn restart_with(&mut self, settings: &[&str]) {
+        let arguments = Vec::from_iter(settings.iter().map(|setting| format!("--{setting}")));
+        std::fs::write(self.process.path("settings"), arguments.join("\n")).unwrap();
+        self.restart();
     }
 
     fn is_ready(&self) -> bool {

@@ -1,0 +1,190 @@
+//! Sentinels that disagree, and the healthy deployments that resemble them.
+
+use std::time::Duration;
+
+use session_core::Sessions;
+use session_core::store::{ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore};
+use store_redis::RedisStore;
+use test_servers::{RedisSentinel, RedisServer, eventually, free_port, until};
+use test_support::sessions::{live, load_error, try_visitor, visitor};
+use test_support::time::{after_outage, skip};
+
+use crate::support::{builder_at, connect, count, key, replica_of, rotations, start, url_of};
+
+fn url(sentinels: &[u16]) -> String {
+    format!("{}/main", url_of("redis-sentinel", sentinels))
+}
+
+fn ports<const N: usize>(servers: &[RedisServer; N]) -> [u16; N] {
+    servers.each_ref().map(RedisServer::port)
+}
+
+/// Starts a sentinel for each of these ports of masters, with its epoch.
+fn sentinels<const N: usize>(views: [(u16, u64); N]) -> [RedisServer; N] {
+    views.map(|(master, epoch)| RedisSentinel::partitioned(master, epoch))
+}
+
+/// Asserts that a store finds the session, in whichever order its URL has the sentinels.
+async fn assert_found(sentinels: &[u16], id: SessionId) {
+    for order in rotations(sentinels) {
+        let store = connect(&url(&order)).await.unwrap();
+        assert!(live(&store, id).await.is_some(), "{order:?}");
+    }
+}
+
+/// Waits until the store has asked this sentinel a few more times.
+async fn until_polled(sentinel: &RedisServer) {
+    let commands = || count(sentinel, "stats", "total_commands_processed:");
+    let mut enough = commands() + 10;
+    eventually("the sentinel is polled", async || {
+        // This query counts, too.
+        enough += 1;
+        commands() >= enough
+    })
+    .await;
+}
+
+async fn until_written_to(store: &RedisStore, master: &RedisServer) {
+    eventually("the store follows", async || {
+        let created = try_visitor(store).await;
+        created.is_ok_and(|id| master.ask(&["EXISTS", &key(id)]) == "1")
+    })
+    .await;
+}
+
+/// spotahome/redis-operator#601: a sentinel that nobody has configured yet names 127.0.0.1.
+#[tokio::test]
+async fn an_address_without_a_master_is_passed_over() {
+    let (master, store) = start().await;
+    let id = visitor(&store).await;
+    let (right, nowhere) = ((master.port(), 0), (free_port(), 0));
+
+    for views in [[nowhere, right, right], [nowhere, nowhere, right]] {
+        assert_found(&ports(&sentinels(views)), id).await;
+    }
+}
+
+/// helm/charts#9488: a pod comes back empty, and monitors itself.
+#[tokio::test]
+async fn the_highest_epoch_decides_and_then_the_majority() {
+    let (master, store) = start().await;
+    let id = visitor(&store).await;
+    let empty = RedisServer::start(&[]);
+    let (right, wrong) = (master.port(), empty.port());
+
+    for views in [
+        [(wrong, 0), (right, 0), (right, 0)],
+        [(wrong, 0), (wrong, 0), (right, 1)],
+    ] {
+        assert_found(&ports(&sentinels(views)), id).await;
+    }
+
+    let tied = sentinels([(wrong, 0), (right, 0)]);
+    let error = connect(&url(&ports(&tied))).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable);
+    assert!(error.in_words().contains("disagree"), "{error:?}");
+}
+
+#[tokio::test]
+async fn an_outvoted_sentinel_is_reported_and_not_believed_when_the_others_fail() {
+    let (mut master, empty) = (RedisServer::start(&[]), RedisServer::start(&[]));
+    let right = (master.port(), 0);
+    let mut sentinels = sentinels([right, right, (empty.port(), 0)]);
+    let store = connect(&url(&ports(&sentinels))).await.unwrap();
+    let id = visitor(&store).await;
+    assert_eq!(master.ask(&["SAVE"]), "OK");
+
+    let sessions = Sessions::new(store.clone());
+    eventually("the health names the disagreement", async || {
+        until_polled(&sentinels[2]).await;
+        skip(Duration::from_secs(5)).await;
+        let health = sessions.health().await;
+        health.is_ready && health.to_string().contains("the sentinels disagree")
+    })
+    .await;
+
+    // The empty server does not stand in for a master that restarts.
+    master.kill();
+    assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
+    master.restart();
+
+    sentinels[..2].iter_mut().for_each(RedisServer::kill);
+    until_polled(&sentinels[2]).await;
+    assert!(live(&store, id).await.is_some());
+}
+
+/// redis/go-redis#1019: only the last sentinel knows of the fail-over, and the old master goes on.
+async fn fail_over_by_one_sentinel(shows_epochs: bool) {
+    let old = RedisServer::start(&["--repl-diskless-sync-delay", "0"]);
+    let new = replica_of(&old).await;
+    let mut sentinels = sentinels([(old.port(), 0); 4]);
+    for sentinel in sentinels.iter().filter(|_| !shows_epochs) {
+        let narrow = "ACL SETUSER default -sentinel +sentinel|get-master-addr-by-name \
+            +sentinel|failover +sentinel|set";
+        let words = Vec::from_iter(narrow.split_whitespace());
+        assert_eq!(sentinel.ask(&words), "OK");
+    }
+    for stale in &sentinels[..3] {
+        let powerless = "SENTINEL SET main rename-command SLAVEOF ECHO";
+        assert_eq!(stale.ask(&Vec::from_iter(powerless.split(' '))), "OK");
+    }
+
+    // A store that waited for the silent sentinel would outlast the test.
+    let builder = builder_at(&url(&ports(&sentinels))).time_limit(Duration::from_secs(3600));
+    let store = builder.connect().await.unwrap();
+    until_polled(&sentinels[3]).await;
+    sentinels[0].pause();
+
+    let fail_over = ["SENTINEL", "FAILOVER", "main"];
+    assert!(until(|| sentinels[3].ask(&fail_over) == "OK"));
+    until_written_to(&store, &new).await;
+}
+
+#[tokio::test]
+async fn a_failover_is_followed_while_only_one_sentinel_knows_and_another_is_silent() {
+    fail_over_by_one_sentinel(true).await;
+}
+
+#[tokio::test]
+async fn a_failover_is_followed_if_the_acl_hides_epochs() {
+    fail_over_by_one_sentinel(false).await;
+}
+
+#[tokio::test]
+async fn one_sentinel_of_three_is_enough_and_so_is_a_master_that_restarts_empty() {
+    let mut master = RedisServer::start(&[]);
+    let alive = RedisSentinel::single(&master);
+
+    for order in rotations(&[alive.port(), free_port(), free_port()]) {
+        let store = connect(&url(&order)).await.unwrap();
+        let id = visitor(&store).await;
+        master.kill();
+        master.restart();
+        let loaded = after_outage(async || store.load(id, Freshness::Source).await);
+        assert!(matches!(loaded.await, Ok(LoadOutcome::Absent)));
+    }
+}
+
+#[tokio::test]
+async fn sentinels_that_were_all_replaced_begin_again_with_their_epochs() {
+    let (old, new) = (RedisServer::start(&[]), RedisServer::start(&[]));
+    let sentinels = sentinels([(old.port(), 7); 3]);
+    let store = connect(&url(&ports(&sentinels))).await.unwrap();
+    until_written_to(&store, &old).await;
+
+    let port = new.port().to_string();
+    for sentinel in &sentinels {
+        assert_eq!(sentinel.ask(&["SENTINEL", "REMOVE", "main"]), "OK");
+        let monitor = ["SENTINEL", "MONITOR", "main", "127.0.0.1", &port, "2"];
+        assert_eq!(sentinel.ask(&monitor), "OK");
+    }
+    until_written_to(&store, &new).await;
+}
+
+#[tokio::test]
+async fn a_sentinel_that_is_taken_for_a_server_is_named() {
+    let sentinel = RedisSentinel::partitioned(free_port(), 0);
+    let error = connect(&sentinel.url()).await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Config);
+    assert!(error.in_words().contains("redis-sentinel://"), "{error:?}");
+}
