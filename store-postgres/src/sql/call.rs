@@ -1,5 +1,6 @@
 //! Calls: a statement on a connection, with a timeout.
 
+use session_core::store::login::LoginProvider;
 use session_core::store::pool::{Lease, Pool, Purpose, Release};
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, StoreError};
@@ -60,13 +61,8 @@ impl Connections {
 }
 
 impl Call {
-    /// Sends the statement and returns its rows.
-    ///
-    /// The server may have closed the connection a moment ago. A statement that is safe to
-    /// repeat is then sent once more, on another connection.
-    ///
-    /// Vault revokes a role without closing its connections. So if logins change, a statement that
-    /// is denied is sent again, until a new connection denies it, too.
+    /// Sends the statement and returns its rows. If that costs the connection, it is sent again on
+    /// another one, as far as [`Retries`] allows.
     pub(crate) async fn rows(mut self, mut statement: Statement) -> Result<Vec<PgRow>, Failure> {
         let logins = self.lease.pool().driver().server.logins.clone();
         if self.purpose == Purpose::Change && logins.is_none() {
@@ -81,24 +77,21 @@ impl Call {
             .unwrap_or_default();
         let text = statement.sql();
 
-        let mut is_first = true;
-        // A change is not repeated after a lost connection, because it may have been applied.
-        let mut may_be_lost = self.purpose != Purpose::Change;
+        let mut retries = Retries {
+            logins,
+            has_cleared_login: false,
+            // A change may have been applied before its connection was lost.
+            after_loss: self.purpose != Purpose::Change,
+        };
         loop {
             let attempt = sqlx::query_with(text.clone(), arguments.clone());
             let failure = match self.send(attempt).await {
                 Err(failure) if self.lease.release == Release::Close => failure,
                 reply => return reply,
             };
-
-            match &logins {
-                Some(logins) if failure.is_denied && is_first => logins.clear_cache(),
-                // This connection may have logged in with the revoked role, too.
-                Some(_) if failure.is_denied && self.lease.is_reused() => {}
-                _ if may_be_lost => may_be_lost = false,
-                _ => return Err(failure),
+            if !retries.take(&failure, self.lease.is_reused()) {
+                return Err(failure);
             }
-            is_first = false;
 
             let connections = Connections(self.lease.pool().clone());
             drop(self.lease);
@@ -126,5 +119,32 @@ impl Call {
             _ => Release::Keep,
         };
         reply
+    }
+}
+
+/// The occasions on which a statement may still be sent again.
+struct Retries {
+    logins: Option<LoginProvider>,
+    has_cleared_login: bool,
+    /// `true` until a statement that is safe to repeat has lost a connection. The server may have
+    /// closed that a moment ago.
+    after_loss: bool,
+}
+
+impl Retries {
+    /// Returns whether a failure is worth another attempt, and uses that up.
+    fn take(&mut self, failure: &Failure, was_reused: bool) -> bool {
+        let Some(logins) = self.logins.as_ref().filter(|_| failure.is_denied) else {
+            return std::mem::take(&mut self.after_loss);
+        };
+
+        // Vault revokes a role without closing its connections. So a denial counts only once it
+        // comes from a new connection, with a new login.
+        if self.has_cleared_login {
+            return was_reused;
+        }
+        logins.clear_cache();
+        self.has_cleared_login = true;
+        true
     }
 }
