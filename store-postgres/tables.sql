@@ -17,9 +17,9 @@ BEGIN
 );
     END IF;
     IF NOT EXISTS (SELECT FROM "public"."session_meta") THEN
-        INSERT INTO "public"."session_meta" (version, sharding) VALUES (0, '\x0144863b03e9909b');
+        INSERT INTO "public"."session_meta" (version, sharding) VALUES (0, decode('0144863b03e9909b', 'hex'));
     END IF;
-    IF (SELECT sharding FROM "public"."session_meta") <> '\x0144863b03e9909b' THEN
+    IF (SELECT sharding FROM "public"."session_meta") <> decode('0144863b03e9909b', 'hex') THEN
         RAISE EXCEPTION 'the servers that share these sessions use another sharding key or version' USING ERRCODE = 'object_not_in_prerequisite_state';
     END IF;
 
@@ -29,7 +29,8 @@ BEGIN
         OR to_regprocedure('"public"."session_now"(bigint)') IS NULL
         OR to_regprocedure('"public"."session_revoke"(bigint, text, bytea, text)') IS NULL
         OR to_regprocedure('"public"."session_purge"(bigint, bigint, bigint, bigint)') IS NULL
-        OR to_regprocedure('"public"."session_lock_subject"(bigint, text, bigint, text)') IS NULL) FROM "public"."session_meta") THEN
+        OR to_regprocedure('"public"."session_lock_subject"(bigint, text, bigint, text)') IS NULL
+        OR to_regprocedure('"public"."session_lock_subject_2"(bigint, text, bigint, text)') IS NULL) FROM "public"."session_meta") THEN
         -- A session may hold the ticket of a sign-in that only its fence refuses.
         IF to_regclass('"public"."session_fences"') IS NULL AND to_regclass('"public"."session_records"') IS NOT NULL THEN
             IF EXISTS (SELECT due_at FROM "public"."session_records") THEN
@@ -310,7 +311,7 @@ END IF;
         UPDATE "public"."session_meta" SET version = 1, additions = 0;
     END IF;
 
-    IF (SELECT coalesce((to_jsonb(meta) ->> 'additions')::bigint, 0) FROM "public"."session_meta" AS meta) < 1 THEN
+    IF (SELECT coalesce((to_jsonb(meta) ->> 'additions')::bigint, 0) FROM "public"."session_meta" AS meta) < 2 THEN
         ALTER TABLE "public"."session_meta" ADD COLUMN IF NOT EXISTS additions bigint NOT NULL DEFAULT 0;
 
 IF (SELECT additions FROM "public"."session_meta") < 1 THEN
@@ -351,6 +352,51 @@ $$
 UPDATE "public"."session_meta" SET additions = 1;
 
 END IF;
+
+IF (SELECT additions FROM "public"."session_meta") < 2 THEN
+
+-- The same with a mark that needs no MD5, which a server in FIPS mode refuses.
+CREATE OR REPLACE FUNCTION "public"."session_lock_subject_2"(
+    test_clock bigint,
+    owner text,
+    ticket_fence bigint, -- NULL if the ticket is one of another store
+    seen text, -- the mark of the sessions; NULL if they do not matter
+    OUT instant bigint
+) LANGUAGE plpgsql AS $$
+BEGIN
+    -- The statements after the lock must see everything that was committed while this call waited for it.
+IF current_setting('transaction_isolation') <> 'read committed' THEN
+    RAISE EXCEPTION 'sessions need the isolation level READ COMMITTED'
+    USING ERRCODE = 'object_not_in_prerequisite_state';
+END IF;
+PERFORM pg_advisory_xact_lock(hashtextextended(owner, '"public"."session_records"'::regclass::oid::bigint));
+
+    IF seen IS NOT NULL THEN
+        PERFORM FROM "public"."session_records" WHERE subject = owner AND ended_at IS NULL FOR UPDATE;
+    END IF;
+    instant := "public"."session_now"(test_clock);
+    IF ticket_fence IS NULL
+        OR EXISTS (SELECT FROM "public"."session_fences" WHERE subject = owner AND fence <> ticket_fence)
+        OR seen <> (
+            SELECT coalesce(encode(sha256(string_agg(id || int8send(revision), '' ORDER BY id)), 'hex'), '') FROM "public"."session_records"
+            WHERE subject = owner AND ended_at IS NULL AND instant < LEAST(deadline, last_seen_at + idle)
+        )
+    THEN
+        instant := NULL;
+    END IF;
+END
+$$;
+
+-- Whoever was allowed to call the old function may call this one.
+EXECUTE (
+    SELECT coalesce(string_agg(format('GRANT EXECUTE ON FUNCTION "public"."session_lock_subject_2" TO %s', grantee::regrole), '; '), 'SELECT')
+    FROM pg_proc, aclexplode(proacl)
+    WHERE pg_proc.oid = '"public"."session_lock_subject"'::regproc AND grantee <> 0
+)
+;
+UPDATE "public"."session_meta" SET additions = 2;
+
+END IF;
     END IF;
 END
 $migration$;
@@ -363,4 +409,4 @@ $migration$;
 --
 -- And this one, if the server does not give it to everybody:
 --
--- GRANT EXECUTE ON FUNCTION "public"."session_now", "public"."session_lock_subject", "public"."session_revoke", "public"."session_purge" TO app;
+-- GRANT EXECUTE ON FUNCTION "public"."session_now", "public"."session_lock_subject", "public"."session_lock_subject_2", "public"."session_revoke", "public"."session_purge" TO app;

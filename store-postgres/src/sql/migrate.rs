@@ -20,7 +20,10 @@ const VERSION: i64 = 1;
 /// default, an index or a function. Released servers go on using the tables, so nothing is renamed,
 /// changed or removed, and a function that has to change gets a new name, such as `revoke_2`.
 /// Published additions are never edited. All run again after a repair, so they must be repeatable.
-pub(crate) const ADDITIONS: &[&str] = &[include_str!("lock_subject.sql")];
+pub(crate) const ADDITIONS: &[&str] = &[
+    include_str!("lock_subject.sql"),
+    include_str!("lock_subject_2.sql"),
+];
 
 /// The timeout of a migration, including the wait for concurrent ones.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5 * 60);
@@ -57,10 +60,19 @@ const NOW: &str = "to_regprocedure('{now}(bigint)')";
 const REVOKE: &str = "to_regprocedure('{revoke}(bigint, text, bytea, text)')";
 const PURGE: &str = "to_regprocedure('{purge}(bigint, bigint, bigint, bigint)')";
 const LOCK_SUBJECT: &str = "to_regprocedure('{lock_subject}(bigint, text, bigint, text)')";
+const LOCK_SUBJECT_2: &str = "to_regprocedure('{lock_subject_2}(bigint, text, bigint, text)')";
 
 /// The SQL condition that a table or a function which this release uses is missing.
 fn is_incomplete() -> String {
-    let needed = [RECORDS, FENCES, NOW, REVOKE, PURGE, LOCK_SUBJECT];
+    let needed = [
+        RECORDS,
+        FENCES,
+        NOW,
+        REVOKE,
+        PURGE,
+        LOCK_SUBJECT,
+        LOCK_SUBJECT_2,
+    ];
     let conditions = needed.map(|lookup| format!("{lookup} IS NULL"));
     conditions.join("\n        OR ")
 }
@@ -81,10 +93,14 @@ pub(crate) fn script(
         )
     });
 
+    // A literal with a backslash would depend on `standard_conforming_strings`.
     let fingerprint = u64::from_be_bytes(sharding.fingerprint());
     let script = with_lf(include_str!("migrate.sql"))
         .replace("{schema_name}", names.schema())
-        .replace("{sharding}", &format!("\\x{fingerprint:016x}"))
+        .replace(
+            "{sharding}",
+            &format!("decode('{fingerprint:016x}', 'hex')"),
+        )
         .replace("{other_sharding}", OTHER_SHARDING)
         .replace("{create_meta}", META)
         .replace("{is_incomplete}", &is_incomplete())

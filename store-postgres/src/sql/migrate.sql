@@ -13,9 +13,9 @@ BEGIN
         {create_meta};
     END IF;
     IF NOT EXISTS (SELECT FROM {meta}) THEN
-        INSERT INTO {meta} (version, sharding) VALUES (0, '{sharding}');
+        INSERT INTO {meta} (version, sharding) VALUES (0, {sharding});
     END IF;
-    IF (SELECT sharding FROM {meta}) <> '{sharding}' THEN
+    IF (SELECT sharding FROM {meta}) <> {sharding} THEN
         RAISE EXCEPTION '{other_sharding}' USING ERRCODE = 'object_not_in_prerequisite_state';
     END IF;
 
@@ -51,4 +51,4 @@ $migration$;
 --
 -- And this one, if the server does not give it to everybody:
 --
--- GRANT EXECUTE ON FUNCTION {now}, {lock_subject}, {revoke}, {purge} TO app;
+-- GRANT EXECUTE ON FUNCTION {now}, {lock_subject}, {lock_subject_2}, {revoke}, {purge} TO app;

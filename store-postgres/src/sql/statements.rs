@@ -69,7 +69,7 @@ impl Statements {
             // Sign-ins take the subject's lock, so that two at once cannot both take the last place
             // under the limit.
             sign_in: insert(
-                "{lock_subject}($2, subject, $16, $17)",
+                "{lock_subject_2}($2, subject, $16, $17)",
                 include_str!("make_room.sql"),
             ),
             replace: tagged(include_str!("replace.sql")),

@@ -165,6 +165,10 @@ fn meaning<'a>(
             );
         }
 
+        // The path of a socket may have a comma.
+        ("host" | "hostaddr", _) if value.contains(',') && !value.starts_with('/') => {
+            return Err("names several hosts, which is not supported: give the one of the primary");
+        }
         ("port", _) if value.parse::<u16>().is_err() => return Err("is not a number up to 65535"),
         ("host", _) => (Some("host"), None),
         ("hostaddr", _) => (Some("hostaddr"), None),
