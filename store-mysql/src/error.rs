@@ -21,6 +21,9 @@ pub(crate) const STATEMENT_BINLOG: &str =
 const NO_TABLES: &str =
     "create the tables with `migrate` or `sessions migrate`, or give their `table_prefix`";
 
+const MISROUTED: &str = "ProxySQL sends the store's reads to another host group than its writes: \
+    add a query rule that keeps all statements of the store's user on the writer";
+
 /// The server's number for an error, if the error is the server's.
 pub(crate) fn number(error: &sqlx::Error) -> Option<u16> {
     error
@@ -39,8 +42,16 @@ pub(crate) fn failure(error: sqlx::Error) -> Failure {
         // No such table.
         Some(1146) => refused(format!("{error}: {NO_TABLES}")).into(),
         Some(1665) => refused(STATEMENT_BINLOG).into(),
+        // ProxySQL has locked the connection to a host group, and a rule names another.
+        Some(9006) => refused(MISROUTED).into(),
         _ => store_error(error).into(),
     }
+}
+
+/// Returns whether ProxySQL has refused a statement, which then says nothing about the tables.
+pub(crate) fn is_misrouted(failure: &Failure) -> bool {
+    let cause = failure.source();
+    cause.is_some_and(|cause| cause.to_string() == MISROUTED)
 }
 
 /// Translates an error of the driver, after which the caller must not try again.

@@ -8,7 +8,7 @@ use session_core::store::login::{LoginProvider, LookupError};
 use session_core::store::pool::Purpose;
 use session_core::store::{ClockSource, ErrorKind, StoreError, StoreFacts};
 
-use crate::error::{NAME, refused};
+use crate::error::{NAME, is_misrouted, refused};
 use crate::feed::Poller;
 use crate::server::MySqlServer;
 use crate::sql::database::Tables;
@@ -176,9 +176,11 @@ impl MySqlStoreBuilder {
 
         let checking = async {
             let mut call = tables.acquire(Purpose::Read).await?;
-            // The query fails if a table is missing.
-            let is_complete = migrate::is_complete(&mut call, ADDITIONS).await;
-            Ok(is_complete.unwrap_or(false))
+            match migrate::is_complete(&mut call, ADDITIONS).await {
+                Err(failure) if is_misrouted(&failure) => Err(failure),
+                // The query fails if a table is missing.
+                is_complete => Ok(is_complete.unwrap_or(false)),
+            }
         };
         let is_complete = within(NAME, deadline, checking).await;
         if is_complete.map_err(|error| self.server.add_address(error))? {
@@ -270,7 +272,7 @@ impl MySqlStoreBuilder {
             client_wait: timeout
                 .as_secs()
                 .clamp(MIN_CLIENT_WAIT_SECS, MAX_CLIENT_WAIT_SECS),
-            has_seen_group: Arc::default(),
+            seen: Arc::default(),
         })
     }
 }

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use session_core::store::login::Login;
@@ -13,7 +12,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _, MySqlConnection, R
 use crate::error::{NAME, is_login_refused, of_connecting};
 use crate::server::MySqlServer;
 use crate::sql::names::{Names, READ_ONLY};
-use crate::sql::topology::Topology;
+use crate::sql::topology::{Seen, Topology};
 
 #[derive(Clone, Debug)]
 pub(crate) struct MySqlDriver {
@@ -23,8 +22,7 @@ pub(crate) struct MySqlDriver {
     pub(crate) lock_wait: u64,
     /// The seconds after which it gives up on a silent client, and releases its locks.
     pub(crate) client_wait: u64,
-    /// Set once a connection has reached a member of Group Replication.
-    pub(crate) has_seen_group: Arc<AtomicBool>,
+    pub(crate) seen: Arc<Seen>,
 }
 
 /// A connection, and the kind of server that it has reached: a balancer may lead to any node.
@@ -117,7 +115,7 @@ impl MySqlDriver {
         // This is part of the login: MariaDB may refuse an expired password only here.
         let role = role(&inner.fetch_all(AssertSqlSafe(self.settings())).await?)?;
 
-        let topology = Topology::set_up(&mut inner, role, &self.has_seen_group).await?;
+        let topology = Topology::set_up(&mut inner, role, &self.seen).await?;
         Ok((Connection { inner, topology }, role))
     }
 }

@@ -12,7 +12,7 @@ use crate::error::{STATEMENT_BINLOG, refused};
 use crate::sql::call::{Call, get};
 use crate::sql::database::hex;
 use crate::sql::names::Names;
-use crate::sql::topology::Topology;
+use crate::sql::topology::{OUTSIDE_GALERA, Topology};
 
 /// The version of the tables.
 const VERSION: i64 = 1;
@@ -123,8 +123,10 @@ pub(crate) async fn check(
     } else if has_statement_binlog(call).await? {
         STATEMENT_BINLOG.to_owned()
     } else {
-        if call.topology() == Topology::Offline {
-            tracing::warn!("{OFFLINE}");
+        match call.topology() {
+            Topology::Offline => tracing::warn!("{OFFLINE}"),
+            Topology::OutsideGalera => tracing::warn!("{OUTSIDE_GALERA}"),
+            _ => {}
         }
         return Ok(());
     };

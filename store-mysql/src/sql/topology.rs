@@ -4,10 +4,11 @@
 //! it to catch up before each read. It does not see their locks either: only the rows that two
 //! transactions both change make one of them fail. So each rewrites the rows of its shards.
 
+use std::collections::HashMap;
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use session_core::store::pool::Role;
-use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Executor as _, MySqlConnection, Row as _};
 
 use crate::error::is_refusal;
@@ -19,6 +20,8 @@ pub(crate) enum Topology {
     Ordinary,
     /// A node of Galera.
     Galera,
+    /// A server that is configured for Galera, and runs without it.
+    OutsideGalera,
     /// The only member of a group that takes writes.
     SinglePrimary,
     /// A member of a group in which another member takes writes.
@@ -28,6 +31,21 @@ pub(crate) enum Topology {
     Offline,
 }
 
+/// The kinds of cluster that the connections of a store have reached.
+///
+/// A node that has restarted on its own may look like a server that has left for good. Only a store
+/// that has seen the cluster can tell that the node's sessions are old.
+#[derive(Debug, Default)]
+pub(crate) struct Seen {
+    galera: AtomicBool,
+    group: AtomicBool,
+}
+
+/// The reason to refuse a node that has left Galera, or to warn of it.
+pub(crate) const OUTSIDE_GALERA: &str = "the server runs outside its Galera cluster, so it may have \
+    sessions that have ended: restart it with wsrep_on and its provider, or clear \
+    wsrep_cluster_address";
+
 /// Fails unless the server is online in its group, and reaches a majority. Unlike the tables of
 /// `performance_schema`, it needs no privilege.
 const REQUIRE_MAJORITY: &str = "DO group_replication_get_communication_protocol()";
@@ -35,50 +53,61 @@ const REQUIRE_MAJORITY: &str = "DO group_replication_get_communication_protocol(
 const HAS_SINGLE_PRIMARY: &str = "SELECT 1 FROM DUAL WHERE @@group_replication_single_primary_mode";
 
 const VARIABLES: &str = "SHOW VARIABLES WHERE Variable_name IN
-    ('wsrep_on', 'group_replication_group_name', 'group_replication_single_primary_mode')";
+    ('wsrep_on', 'wsrep_provider', 'wsrep_cluster_address', 'wsrep_sync_wait', 'wsrep_dirty_reads',
+    'group_replication_group_name', 'group_replication_single_primary_mode',
+    'group_replication_consistency')";
 
 impl Topology {
     /// Asks the server of a new connection, and makes the connection read what the whole cluster
-    /// has committed. `has_seen_group` is shared by the connections of a store.
+    /// has committed.
     pub(crate) async fn set_up(
         connection: &mut MySqlConnection,
         role: Role,
-        has_seen_group: &AtomicBool,
+        seen: &Seen,
     ) -> Result<Self, sqlx::Error> {
-        let topology = Self::of(connection, role, has_seen_group).await?;
-        if let Some(settings) = topology.settings() {
-            connection.execute(settings).await?;
+        let variables = match Variables::of(connection).await {
+            Err(error) if is_refusal(&error) => return Ok(Self::Ordinary),
+            variables => variables?,
+        };
+
+        let topology = Self::of(connection, &variables, role, seen).await?;
+        for setting in topology.settings(&variables) {
+            let statement = AssertSqlSafe(format!("SET SESSION {setting}"));
+            connection.execute(statement).await?;
         }
         Ok(topology)
     }
 
     async fn of(
         connection: &mut MySqlConnection,
+        variables: &Variables,
         role: Role,
-        has_seen_group: &AtomicBool,
+        seen: &Seen,
     ) -> Result<Self, sqlx::Error> {
-        let variables = match connection.fetch_all(VARIABLES).await {
-            Err(error) if is_refusal(&error) => return Ok(Self::Ordinary),
-            variables => variables?,
-        };
-        if value(&variables, "wsrep_on") == b"ON" {
+        if variables.get("wsrep_on") == "ON" && variables.get("wsrep_provider") != "none" {
+            seen.galera.store(true, Ordering::Relaxed);
             return Ok(Self::Galera);
         }
-        if value(&variables, "group_replication_group_name").is_empty() {
-            return Ok(Self::Ordinary);
+
+        if variables.get("group_replication_group_name").is_empty() {
+            if variables.get("wsrep_cluster_address").is_empty() {
+                return Ok(Self::Ordinary);
+            }
+            if seen.galera.load(Ordering::Relaxed) {
+                return Err(io::Error::other(OUTSIDE_GALERA).into());
+            }
+            return Ok(Self::OutsideGalera);
         }
 
-        // A member that has restarted, and not rejoined yet, may look like a server that has left
-        // for good. Only a store that has seen the group can tell that its sessions are old.
         match connection.execute(REQUIRE_MAJORITY).await {
-            Ok(_) => has_seen_group.store(true, Ordering::Relaxed),
-            Err(error) if is_refusal(&error) && !has_seen_group.load(Ordering::Relaxed) => {
+            Ok(_) => seen.group.store(true, Ordering::Relaxed),
+            Err(error) if is_refusal(&error) && !seen.group.load(Ordering::Relaxed) => {
                 return Ok(Self::Offline);
             }
             Err(error) => return Err(error),
         }
 
-        let has_one_primary = value(&variables, "group_replication_single_primary_mode") == b"ON";
+        let has_one_primary = variables.get("group_replication_single_primary_mode") == "ON";
         Ok(match role {
             Role::Primary if has_one_primary => Self::SinglePrimary,
             Role::Primary | Role::ReadOnly => Self::GroupMember,
@@ -86,22 +115,29 @@ impl Topology {
     }
 
     /// The settings of a connection. They keep a stronger level, on which other clients may rely.
-    const fn settings(self) -> Option<&'static str> {
-        match self {
-            Self::Ordinary => None,
-            // The bits stand for `SELECT`, `UPDATE` and `DELETE`, and `INSERT`.
-            Self::Galera => {
-                Some("SET SESSION wsrep_sync_wait = @@wsrep_sync_wait | 7, wsrep_dirty_reads = OFF")
+    ///
+    /// Each has a literal value and a statement of its own. Otherwise ProxySQL would not repeat it
+    /// on the node to which it sends a read.
+    fn settings(self, variables: &Variables) -> Vec<String> {
+        let consistency = |level| vec![format!("group_replication_consistency = '{level}'")];
+
+        match (self, variables.get("group_replication_consistency")) {
+            (Self::Galera, _) => {
+                // The bits stand for `SELECT`, `UPDATE` and `DELETE`, and `INSERT`.
+                let waits = variables.get("wsrep_sync_wait").parse().unwrap_or(0_u32) | 7;
+                let mut settings = vec![format!("wsrep_sync_wait = {waits}")];
+                if variables.get("wsrep_dirty_reads") == "ON" {
+                    settings.push("wsrep_dirty_reads = OFF".to_owned());
+                }
+                settings
             }
             // Statements wait only after an election, until the new primary has caught up.
-            Self::SinglePrimary => Some(
-                "SET SESSION group_replication_consistency = REPLACE(
-                    @@group_replication_consistency, 'EVENTUAL', 'BEFORE_ON_PRIMARY_FAILOVER')",
-            ),
-            Self::GroupMember | Self::Offline => Some(
-                "SET SESSION group_replication_consistency =
-                    IF(@@group_replication_consistency LIKE '%AFTER', 'BEFORE_AND_AFTER', 'BEFORE')",
-            ),
+            (Self::SinglePrimary, "EVENTUAL") => consistency("BEFORE_ON_PRIMARY_FAILOVER"),
+            (Self::GroupMember | Self::Offline, "AFTER" | "BEFORE_AND_AFTER") => {
+                consistency("BEFORE_AND_AFTER")
+            }
+            (Self::GroupMember | Self::Offline, _) => consistency("BEFORE"),
+            (Self::Ordinary | Self::OutsideGalera | Self::SinglePrimary, _) => Vec::new(),
         }
     }
 
@@ -115,14 +151,18 @@ impl Topology {
     pub(crate) const fn after_read(self) -> Option<&'static str> {
         match self {
             Self::GroupMember => Some(REQUIRE_MAJORITY),
-            Self::Ordinary | Self::Galera | Self::SinglePrimary | Self::Offline => None,
+            Self::Ordinary
+            | Self::Galera
+            | Self::OutsideGalera
+            | Self::SinglePrimary
+            | Self::Offline => None,
         }
     }
 
     /// Statements that fail if the node is partitioned from the others.
     pub(crate) const fn require_quorum(self) -> Option<&'static str> {
         match self {
-            Self::Ordinary | Self::Offline => None,
+            Self::Ordinary | Self::OutsideGalera | Self::Offline => None,
             Self::Galera => Some("SELECT 1 FROM {meta}"),
             Self::SinglePrimary | Self::GroupMember => Some(REQUIRE_MAJORITY),
         }
@@ -132,7 +172,7 @@ impl Topology {
     /// calls would not notice.
     pub(crate) async fn still_holds(self, connection: &mut MySqlConnection) -> bool {
         match self {
-            Self::Ordinary | Self::Galera | Self::GroupMember => true,
+            Self::Ordinary | Self::Galera | Self::OutsideGalera | Self::GroupMember => true,
             Self::SinglePrimary => {
                 let query = format!("{REQUIRE_MAJORITY}; {HAS_SINGLE_PRIMARY}");
                 let rows = connection.fetch_all(AssertSqlSafe(query)).await;
@@ -146,11 +186,22 @@ impl Topology {
     }
 }
 
-/// The value of a variable in the reply to `SHOW VARIABLES`; empty if the server lacks it.
-fn value<'a>(variables: &'a [MySqlRow], name: &str) -> &'a [u8] {
-    let column = |row: &'a MySqlRow, index| row.try_get::<&[u8], usize>(index).unwrap_or_default();
-    variables
-        .iter()
-        .find(|row| column(row, 0) == name.as_bytes())
-        .map_or(&[], |row| column(row, 1))
+/// The reply to [`VARIABLES`].
+struct Variables(HashMap<String, String>);
+
+impl Variables {
+    async fn of(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
+        let rows = connection.fetch_all(VARIABLES).await?;
+        let pairs = rows.iter().map(|row| {
+            let bytes = |index| row.try_get::<&[u8], usize>(index).unwrap_or_default();
+            let text = |index| String::from_utf8_lossy(bytes(index)).into_owned();
+            (text(0), text(1))
+        });
+        Ok(Self(pairs.collect()))
+    }
+
+    /// The value of a variable; empty if the server lacks it.
+    fn get(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", String::as_str)
+    }
 }
