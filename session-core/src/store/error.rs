@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::id::SessionId;
 use crate::limits::TooLarge;
+use crate::store::record::Record;
 
 /// An error of a store: its kind, whether the call may have taken effect, and the cause.
 ///
@@ -16,6 +17,7 @@ pub struct StoreError {
     kind: ErrorKind,
     applied: Applied,
     is_contention: bool,
+    is_unreplicated: bool,
     store: &'static str,
     /// Behind one pointer, because every call's result has room for this error.
     details: Option<Arc<Details>>,
@@ -25,6 +27,8 @@ pub struct StoreError {
 struct Details {
     server: Option<String>,
     source: Option<Arc<dyn Error + Send + Sync>>,
+    /// The result of an unreplicated change, once it was found on the primary.
+    on_primary: Option<Record>,
 }
 
 /// Shows the message and its causes, because `main` prints its error with `Debug`.
@@ -74,6 +78,7 @@ impl StoreError {
             kind,
             applied: Applied::No,
             is_contention: false,
+            is_unreplicated: false,
             store,
             details: None,
         }
@@ -105,6 +110,29 @@ impl StoreError {
     #[must_use]
     pub const fn is_contention(&self) -> bool {
         self.is_contention
+    }
+
+    /// Marks the error as one whose call the primary has executed, but too few replicas have
+    /// received. Its outcome is unknown, and unlike that of a lost reply, no read can settle it: a
+    /// fail-over may still undo the change.
+    #[must_use]
+    pub fn unreplicated(mut self) -> Self {
+        self.is_unreplicated = true;
+        self.unknown()
+    }
+
+    pub(crate) const fn is_unreplicated(&self) -> bool {
+        self.is_unreplicated
+    }
+
+    /// Adds the record that an [unreplicated](Self::unreplicated) change has left on the primary.
+    pub(crate) fn with_record_on_primary(mut self, record: Record) -> Self {
+        self.details_mut().on_primary = Some(record);
+        self
+    }
+
+    pub(crate) fn record_on_primary(&self) -> Option<&Record> {
+        self.details.as_ref()?.on_primary.as_ref()
     }
 
     /// Adapts the error for callers of a store that is already in use. To them, anything that the

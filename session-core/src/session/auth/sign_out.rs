@@ -190,6 +190,10 @@ impl SessionHandle {
             let renewed = match renewed {
                 // The response is already on its way, and cannot carry a new cookie.
                 Ok(_) | Err(SessionError::Committed) => Ok(()),
+                // Only the replicas lack the renewal.
+                Err(SessionError::Store(error)) if error.record_on_primary().is_some() => {
+                    Err(SessionError::Store(error))
+                }
                 // A full store can still end sessions.
                 Err(error @ SessionError::Store(_)) if session.has_newest_cookie(&live).await => {
                     Err(error)

@@ -14,9 +14,9 @@ use crate::session::stored::generation::{Generation, Revocation};
 use crate::session::stored::link::{ChildLink, Impersonation, impersonation_of};
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, IMPERSONATION};
-use crate::session::stored::retry::{self, TRIES};
+use crate::session::stored::retry::{self, Renewed, TRIES};
 use crate::store::record::SecretState;
-use crate::store::{ApplyOutcome, Change, Freshness};
+use crate::store::{Change, Freshness};
 use crate::token::SessionToken;
 
 /// # Impersonation
@@ -192,20 +192,20 @@ impl SessionHandle {
                 generation: Generation::of(&own).next(&own),
             };
             let change = revocation.with(Change::new().guarded_by(own.revision()))?;
-            let record = match retry::apply(sessions, link.parent, &change, &own).await? {
-                ApplyOutcome::Applied { record, .. } => record,
-                ApplyOutcome::Conflict => continue,
-                ApplyOutcome::Absent => return Err(ended()),
+            let renewed = match retry::apply_or_fail(sessions, link.parent, &change, &own).await {
+                Err(SessionError::Conflict) => continue,
+                Err(SessionError::Ended) => return Err(ended()),
+                applied => Renewed::of(applied)?,
             };
 
-            sessions.report_for_record(EventKind::Renewed, link.parent, &record);
+            sessions.report_for_record(EventKind::Renewed, link.parent, &renewed.record);
             let token = SessionToken {
                 id: link.parent,
                 secret,
             };
             self.state(|state| {
                 state.pending = Change::new();
-                state.issue(token, record);
+                state.issue(token, renewed.record);
             });
 
             // This may fail: the impersonation is already over, because its parent no longer names
@@ -214,7 +214,7 @@ impl SessionHandle {
             let _ = sessions
                 .end(impersonation.id, EndCause::Replaced, record)
                 .await;
-            return Ok(true);
+            return renewed.replication.map(|()| true);
         }
 
         Err(SessionError::Conflict)

@@ -14,6 +14,7 @@ use crate::session::stored::generation::Revocation;
 use crate::session::stored::link::{children_of, impersonation_of};
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, SUBMISSION, VIEWS};
+use crate::session::stored::retry::Renewed;
 use crate::session::stored::submission::{Form, Submission};
 use crate::store::Change;
 use crate::store::record::{Record, Renewal};
@@ -89,19 +90,19 @@ impl SessionHandle {
         }
 
         let change = reserved::with_current_cookie(change, &live.record, &self.opened().presented)?;
-        let record = self.revoke(&live, change, secret.hash()).await?;
+        let renewed = self.revoke(&live, change, secret.hash()).await?;
         let token = SessionToken {
             id: live.id,
             secret,
         };
-        self.state(|state| state.issue(token, record));
+        self.state(|state| state.issue(token, renewed.record));
 
         // The revocation has removed the link to the impersonation, so nobody can open it.
         let impersonation = impersonation_of(&live.record).map(|entry| entry.session);
         self.sessions()
             .end_children(Vec::from_iter(impersonation), EndCause::WithOuter)
             .await;
-        Ok(true)
+        renewed.replication.map(|()| true)
     }
 
     /// Returns the generation for a token that is about to be issued: the number of times that the
@@ -177,7 +178,8 @@ impl SessionHandle {
                 ahead: live.ahead,
                 ..Live::without_cookie(live.id, live.record.clone())
             };
-            let record = self.revoke(&newest, change, secret).await?;
+            // Too few replicas are no error here: its response could not carry the new tokens.
+            let Renewed { record, .. } = self.revoke(&newest, change, secret).await?;
             self.state(|state| {
                 state.status = Status::Live(Live::without_cookie(live.id, record));
                 state.leaves_tokens_valid = false;
@@ -197,7 +199,7 @@ impl SessionHandle {
         live: &Live,
         change: Change,
         issue: SecretHash,
-    ) -> Result<Record, SessionError> {
+    ) -> Result<Renewed, SessionError> {
         // A new generation is only needed to refuse earlier tokens. A visitor has none, and a
         // sign-in has only those that its response will carry, which must stay valid.
         let has_no_earlier_token =
@@ -214,16 +216,17 @@ impl SessionHandle {
         };
 
         let change = self.with_use(change, live);
-        let record = match self.apply(live, revocation.with(change.clone())?).await {
+        let applied = match self.apply(live, revocation.with(change.clone())?).await {
             Err(SessionError::Store(error)) if error.is_capacity_error() => {
-                self.apply(live, revocation.without_growth(change)?).await?
+                self.apply(live, revocation.without_growth(change)?).await
             }
-            applied => applied?,
+            applied => applied,
         };
+        let renewed = Renewed::of(applied)?;
 
         self.sessions()
-            .report_for_record(EventKind::Renewed, live.id, &record);
-        Ok(record)
+            .report_for_record(EventKind::Renewed, live.id, &renewed.record);
+        Ok(renewed)
     }
 
     /// Adds a renewal that revokes no earlier cookie. The store may decline it.

@@ -100,6 +100,32 @@ pub(crate) async fn apply_or_fail(
     }
 }
 
+/// A renewal that the primary has applied. Its client needs the new secret even if the call fails,
+/// because the old one is refused from now on.
+pub(crate) struct Renewed {
+    pub(crate) record: Record,
+    /// An error if too few replicas have the renewal.
+    pub(crate) replication: Result<(), SessionError>,
+}
+
+impl Renewed {
+    /// Reads the result of a renewal. Fails unless the primary is known to have applied it.
+    pub(crate) fn of(result: Result<Record, SessionError>) -> Result<Self, SessionError> {
+        let (record, replication) = match result {
+            Ok(record) => (record, Ok(())),
+            Err(SessionError::Store(error)) => match error.record_on_primary().cloned() {
+                Some(record) => (record, Err(SessionError::Store(error))),
+                None => return Err(SessionError::Store(error)),
+            },
+            Err(error) => return Err(error),
+        };
+        Ok(Self {
+            record,
+            replication,
+        })
+    }
+}
+
 /// Finds out what became of a change, and sends it again if it was lost. Returns `last_error` if
 /// the outcome stays unknown.
 async fn settle(
@@ -123,6 +149,9 @@ async fn settle(
         let may_send = attempts.again();
         match attempts.call(sessions.load_unchecked(id)).await {
             Ok(LoadOutcome::Live(record)) if record.revision() == change.revision() => {
+                if last_error.is_unreplicated() {
+                    return Err(last_error.with_record_on_primary(record));
+                }
                 let previous = seen.clone();
                 return Ok(ApplyOutcome::Applied { previous, record });
             }

@@ -11,7 +11,7 @@ use session_core::store::{Applied, SessionId, StoreError};
 use tokio::runtime::Handle;
 
 use crate::redis::connection::socket::Socket;
-use crate::redis::error::{NAME, in_doubt, unavailable};
+use crate::redis::error::{NAME, unavailable};
 use crate::redis::protocol::command::{Command, SendOptions};
 
 type Operation = (Arc<Command>, SendOptions);
@@ -147,7 +147,8 @@ fn is_replicated(reply: Option<Value>, required: u32) -> bool {
 fn mark_writes_in_doubt(operations: &[Operation], replies: &mut [Reply]) {
     for ((command, _), reply) in operations.iter().zip(replies) {
         if command.writes() && matches!(reply, Ok(Ok(_))) {
-            *reply = Err(in_doubt(true).because("too few replicas have received the change"));
+            let error = unavailable("too few replicas have received the change");
+            *reply = Err(error.unreplicated());
         }
     }
 }
