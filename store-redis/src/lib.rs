@@ -60,6 +60,21 @@
 //! calls that need several of its keys, such as sign-ins and signing out everywhere, wait for it.
 //! After three quarters of the timeout they fail with `Unavailable`, and without effect.
 //!
+//! # Finding the right server
+//!
+//! Addresses change hands, so each new connection checks whom it has reached. In doubt, calls fail
+//! with `Unavailable`. Every IP address of a host name counts as a sentinel, or a node, of its own.
+//!
+//! - **Sentinels** are all asked. Among the masters that answer, the highest `config-epoch` wins,
+//!   then the majority, then the current one. While a master that most of them name is down, no
+//!   other takes its place, if it was elected or is the current one. The health reports a
+//!   disagreement after ten seconds.
+//! - **A cluster** is known by the ids of its nodes, and a node that reaches most masters is
+//!   believed before one that does not. The store moves to another cluster only if the URL leads
+//!   there, and no node of the old one answers.
+//! - **A single address** must lead to one master. The store notices a replica behind it, but not a
+//!   second master.
+//!
 //! # Looking at sessions
 //!
 //! ```text
@@ -83,7 +98,8 @@
 //!     +zadd +zrange +zrandmember +zrem +publish +subscribe +ping +info +scan +select
 //! ```
 //!
-//! A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot
+//! On the sentinels, the store needs `+sentinel|get-master-addr-by-name`, and compares epochs if it
+//! has `+sentinel|master`. A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot
 //! +asking`, `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of
 //! them when it connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the
 //! user also has `+client|setinfo`. Application servers of earlier releases also need `+mget` and

@@ -23,7 +23,7 @@ use crate::redis::protocol::server_info::ServerInfo;
 use crate::redis::routing::client::{Client, Servers};
 use crate::redis::routing::cluster::Cluster;
 use crate::redis::routing::node::{Locator, Node};
-use crate::redis::routing::sentinel::Sentinels;
+use crate::redis::routing::sentinels::Sentinels;
 use crate::shared::Shared;
 use crate::store::RedisStore;
 
@@ -233,7 +233,9 @@ impl RedisStoreBuilder {
     }
 
     /// Waits until this many replicas have received a change (`WAIT`), 0 by default. If too few of
-    /// them are reachable, calls fail with `Unavailable` and an unknown outcome.
+    /// them are reachable, calls fail with `Unavailable` and an unknown outcome. The master has the
+    /// change all the same, so the response to a renewal that fails sets the new cookie. Only the
+    /// renewal of tokens succeeds, because an error could not carry the new ones.
     ///
     /// This makes it less likely that a fail-over loses a change, but not impossible: Redis may
     /// promote a replica that has not received it.
@@ -379,15 +381,15 @@ impl RedisStoreBuilder {
                     None => Connector::login(None, None, 0),
                 };
 
-                // They are asked one after the other, so each has less time.
-                let connector = Connector {
+                // One that hangs must leave time to connect to the master.
+                let to_sentinels = Connector {
                     login,
                     logins: None,
                     timeout: self.facts.time_limit / 4,
                     ..connector.clone()
                 };
-                let sentinels = Sentinels::new(addresses, name, connector);
-                Servers::One(Arc::new(Node::new(Locator::Sentinels(sentinels))))
+                let sentinels = Sentinels::new(addresses, name, to_sentinels, connector.clone());
+                Servers::One(Arc::new(Node::new(Locator::Sentinels(Arc::new(sentinels)))))
             }
         };
 

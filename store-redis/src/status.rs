@@ -49,8 +49,8 @@ impl Status for RedisStore {
                 }
                 Err(error) => {
                     let master = master.address().await?;
-                    let warning =
-                        format!("the master {master} does not serve its sessions: {error}");
+                    let why = error.in_words();
+                    let warning = format!("the master {master} does not serve its sessions: {why}");
                     status.warnings.push(warning);
                     // An empty list means ready, which the loads below have to confirm.
                     status.obstacles = Some(Vec::new());
@@ -82,6 +82,7 @@ impl RedisStore {
         status
             .warnings
             .extend(connector.in_use.check_eviction(connection.address(), &info));
+        status.warnings.extend(master.warning());
         status.fullness = info.fullness();
         Ok(status)
     }

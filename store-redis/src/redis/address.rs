@@ -1,6 +1,7 @@
 //! Addresses of servers, and the URLs that the store accepts.
 
 use std::fmt;
+use std::net::SocketAddr;
 
 use percent_encoding::percent_decode_str;
 
@@ -9,6 +10,8 @@ use percent_encoding::percent_decode_str;
 pub(crate) struct Address {
     pub(crate) host: Box<str>,
     pub(crate) port: u16,
+    /// Set if only this one of the host's IP addresses is meant. TLS still needs the host.
+    pub(crate) resolved: Option<SocketAddr>,
 }
 
 /// The content of a URL.
@@ -60,13 +63,17 @@ impl Location {
             "redis-cluster" => ("cluster", false),
             "rediss-cluster" => ("cluster", true),
             "unix" | "redis+unix" | "valkey+unix" => ("unix", false),
+            "redis+sentinel" | "rediss+sentinel" | "redis+cluster" | "rediss+cluster" => {
+                let ours = scheme.replace('+', "-");
+                return Err(format!("its scheme {scheme} is unknown: write {ours}://"));
+            }
             // This is no scheme, and may hold a password, so the error does not quote it.
             _ if scheme.contains(['=', '@', ':', ' ']) => {
                 return Err("it does not begin like redis://host".to_owned());
             }
             _ => return Err(format!("its scheme {scheme} is unknown")),
         };
-        check_characters(rest)?;
+        check_characters(scheme, rest)?;
 
         // What is before the first slash: a user, and one or several servers.
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -129,7 +136,13 @@ impl Address {
         Self {
             host: host.into(),
             port,
+            resolved: None,
         }
+    }
+
+    /// Returns whether it is one of the IP addresses of `named`.
+    pub(crate) fn is_resolved_from(&self, named: &Self) -> bool {
+        self.host == named.host && self.port == named.port
     }
 
     /// Returns whether it is the path of a socket in the file system.
@@ -178,13 +191,19 @@ impl fmt::Display for Address {
 }
 
 /// Refuses options, a fragment and stray characters in the part of a URL after its scheme.
-fn check_characters(rest: &str) -> Result<(), String> {
+fn check_characters(scheme: &str, rest: &str) -> Result<(), String> {
     // Such a character would cut the password short, and the rest of it would show up in errors.
     if rest
         .rsplit_once('@')
         .is_some_and(|(user, _)| user.contains(['/', '?', '#']))
     {
         let why = "a /, ? or # in the user name or the password must be written as %2F, %3F or %23";
+        return Err(why.to_owned());
+    }
+
+    // Lettuce has the master's name there.
+    if scheme == "sentinel" && rest.contains('#') && !rest.ends_with("#insecure") {
+        let why = "it has a #: the master's name comes before the database, as in host/name/0";
         return Err(why.to_owned());
     }
 

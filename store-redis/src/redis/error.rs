@@ -177,7 +177,10 @@ pub(crate) fn suggest_tls(error: StoreError) -> StoreError {
     let cause: Option<&RedisError> = error.source().and_then(|cause| cause.downcast_ref());
     match cause.filter(|cause| matches!(cause.kind(), DriverKind::Io | DriverKind::Parse)) {
         Some(cause) => {
-            let why = format!("{cause}: if the port expects TLS, write rediss://");
+            let why = format!(
+                "{cause}: if the port expects TLS, write rediss://; if it is that of a proxy which \
+                 lacks commands, such as twemproxy, connect to Redis itself"
+            );
             error.unchanged().because(why)
         }
         None => error,

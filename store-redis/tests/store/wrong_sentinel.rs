@@ -132,7 +132,6 @@ async fn fail_over_by_one_sentinel(shows_epochs: bool) {
     // A store that waited for the silent sentinel would outlast the test.
     let builder = builder_at(&url(&ports(&sentinels))).time_limit(Duration::from_secs(3600));
     let store = builder.connect().await.unwrap();
-    until_polled(&sentinels[3]).await;
     sentinels[0].pause();
 
     let fail_over = ["SENTINEL", "FAILOVER", "main"];
@@ -168,16 +167,18 @@ async fn one_sentinel_of_three_is_enough_and_so_is_a_master_that_restarts_empty(
 #[tokio::test]
 async fn sentinels_that_were_all_replaced_begin_again_with_their_epochs() {
     let (old, new) = (RedisServer::start(&[]), RedisServer::start(&[]));
-    let sentinels = sentinels([(old.port(), 7); 3]);
+    let mut sentinels = sentinels([(old.port(), 7); 3]);
     let store = connect(&url(&ports(&sentinels))).await.unwrap();
     until_written_to(&store, &old).await;
 
     let port = new.port().to_string();
-    for sentinel in &sentinels {
+    for sentinel in &sentinels[..2] {
         assert_eq!(sentinel.ask(&["SENTINEL", "REMOVE", "main"]), "OK");
         let monitor = ["SENTINEL", "MONITOR", "main", "127.0.0.1", &port, "2"];
         assert_eq!(sentinel.ask(&monitor), "OK");
+        until_polled(sentinel).await;
     }
+    sentinels[2].kill();
     until_written_to(&store, &new).await;
 }
 

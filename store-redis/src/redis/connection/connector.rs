@@ -10,7 +10,7 @@ use redis::{ProtocolVersion, RedisConnectionInfo};
 use session_core::store::StoreError;
 use session_core::store::batch::{Batcher, Batching};
 use session_core::store::login::{Login, LoginProvider};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use crate::redis::address::Address;
@@ -79,15 +79,26 @@ impl Connector {
             let mut connection = Connection::new(self, address, self.socket(address).await?);
             self.check_server(&mut connection).await?;
 
-            // If the server grants no second connection, the first one serves everything.
-            if let Ok(socket) = self.socket(address).await
-                && socket.query(&redis::cmd("PING")).await.is_ok()
-            {
-                connection.writes = Some(self.batcher(socket));
-            }
+            // Without a second socket, the first one serves everything.
+            let second = self.second_socket(address).await;
+            connection.writes = second.map(|socket| self.batcher(socket));
             Ok(connection)
         };
         self.with_timeout(address, connecting).await
+    }
+
+    /// Returns another socket, if the server grants one and it reaches a master, too. Only the role
+    /// is compared: behind a hosted proxy, each socket may report another `run_id`.
+    async fn second_socket(&self, address: &Address) -> Option<Socket> {
+        let socket = self.socket(address).await.ok()?;
+        let info = socket.query(redis::cmd("INFO").arg("replication")).await;
+        let info: String = redis::from_redis_value(info.ok()?).ok()?;
+
+        if ServerInfo::new(&info).is_replica() {
+            tracing::warn!(server = %address, "the address leads to a replica, too: use one that leads only to the master");
+            return None;
+        }
+        Some(socket)
     }
 
     /// Refuses a server that is unfit for sessions, and notes its clock and its capabilities.
@@ -128,6 +139,20 @@ impl Connector {
     pub(crate) async fn open(&self, address: &Address) -> Result<Connection, StoreError> {
         let socket = self.with_timeout(address, self.socket(address)).await?;
         Ok(Connection::new(self, address, socket))
+    }
+
+    /// Returns an address for each IP address of a host. Behind the name of a headless Service,
+    /// each is another server.
+    pub(crate) async fn resolve(&self, address: &Address) -> Result<Vec<Address>, StoreError> {
+        self.with_timeout(address, async {
+            let found = lookup_host((&*address.host, address.port)).await;
+            let one = |resolved| Address {
+                resolved: Some(resolved),
+                ..address.clone()
+            };
+            Ok(found.map_err(unavailable)?.map(one).collect())
+        })
+        .await
     }
 
     /// Connects and subscribes to a channel.
@@ -217,7 +242,10 @@ impl Connector {
             return Err(config("this system has no Unix sockets: use redis://host"));
         }
 
-        let opened = TcpStream::connect((&*address.host, address.port)).await;
+        let opened = match address.resolved {
+            Some(resolved) => TcpStream::connect(resolved).await,
+            None => TcpStream::connect((&*address.host, address.port)).await,
+        };
         let stream = opened.map_err(unavailable)?;
         stream.set_nodelay(true).map_err(unavailable)?;
 

@@ -110,6 +110,13 @@ impl<'a> ServerInfo<'a> {
             )));
         }
 
+        // Valkey has renamed the field.
+        if self.get("redis_mode").or(self.get("server_mode")) == Some("sentinel") {
+            return Err(config(
+                "the server is a sentinel: use a URL such as redis-sentinel://host/name",
+            ));
+        }
+
         let is_cluster = self.number("cluster_enabled") == Some(1);
         if is_cluster != needs_cluster {
             let why = if is_cluster {
@@ -151,6 +158,10 @@ impl<'a> ServerInfo<'a> {
     /// Returns whether the section `crdt` is present, which only an Active-Active database has.
     pub(crate) fn is_active_active(&self) -> bool {
         self.get("crdt_config_version").is_some()
+    }
+
+    pub(crate) fn is_replica(&self) -> bool {
+        self.get("role").is_some_and(|role| role != "master")
     }
 
     /// Refuses a replica.

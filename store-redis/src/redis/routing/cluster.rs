@@ -1,42 +1,63 @@
 //! The nodes of a cluster, and their slots.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::RwLock;
 use session_core::StoreError;
+use tokio::time::timeout;
 
 use crate::redis::address::Address;
-use crate::redis::connection::Connector;
+use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::unavailable;
 use crate::redis::protocol::keys::SLOTS;
 use crate::redis::routing::node::{Locator, Node};
 use crate::redis::routing::single_flight::SingleFlight;
 use crate::redis::routing::slot_map::SlotMap;
+use crate::redis::routing::view::{Members, View, choose};
+
+/// The time for which a node may be silent before the next one is asked, too.
+const HEAD_START: Duration = Duration::from_millis(250);
 
 /// The known nodes of a cluster.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    /// The addresses in the URL. They are asked for the slot map after the known nodes.
-    seeds: Vec<Address>,
     map: Arc<RwLock<Map>>,
     refreshing: SingleFlight<()>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Map {
-    /// The last reply of a node.
+    identity: Arc<Identity>,
+    /// The last map that was chosen.
     slot_map: SlotMap,
     nodes: HashMap<Address, Arc<Node>>,
     /// The masters by slot. Empty before the first update.
     masters: Vec<Option<Arc<Node>>>,
 }
 
+/// The facts by which a cluster is told from others.
+#[derive(Debug)]
+pub(crate) struct Identity {
+    /// The addresses in the URL. They are asked for the slot map after the known nodes.
+    seeds: Vec<Address>,
+    members: RwLock<Members>,
+}
+
 impl Cluster {
     pub(crate) fn new(seeds: Vec<Address>) -> Self {
+        let members = RwLock::default();
+        let map = Map {
+            identity: Arc::new(Identity { seeds, members }),
+            slot_map: SlotMap::default(),
+            nodes: HashMap::new(),
+            masters: Vec::new(),
+        };
         Self {
-            seeds,
-            map: Arc::default(),
+            map: Arc::new(RwLock::new(map)),
             refreshing: SingleFlight::default(),
         }
     }
@@ -93,43 +114,82 @@ impl Cluster {
         self.map.read().masters.get(usize::from(slot))?.clone()
     }
 
-    /// Updates the map, by asking one node after the other until one answers. If another call is
-    /// doing so, waits for it instead.
+    /// Updates the map. If another call is doing so, waits for it instead.
     async fn refresh(&self, connector: &Connector) -> Result<(), StoreError> {
         let map = Arc::clone(&self.map);
-        let connector = connector.clone();
-        let mut known: Vec<_> = map.read().nodes.keys().cloned().collect();
-        known.extend(self.seeds.iter().cloned());
+        // A node that hangs must leave time to ask the others.
+        let connector = Connector {
+            timeout: connector.timeout / 2,
+            ..connector.clone()
+        };
 
         let refreshing = async move {
-            let mut last = unavailable("no node of the cluster is known");
-            for address in known {
-                match query_slot_map(&connector, &address).await {
-                    // It was removed from the cluster, or has not joined it yet.
-                    Ok(slot_map) if slot_map.ranges().is_empty() => {
-                        last = unavailable("a node knows no slots of the cluster");
-                    }
-                    Ok(slot_map) => {
-                        map.write().replace(slot_map);
-                        return Ok(());
-                    }
-                    Err(error) => last = error,
-                }
-            }
-            Err(last)
+            let identity = Arc::clone(&map.read().identity);
+            let known = identity.members.read().clone();
+            // Each set has an order of its own, so no node is always the first.
+            let mut nodes: HashSet<_> = map.read().nodes.keys().cloned().collect();
+            nodes.extend(known.addresses.iter().cloned());
+
+            let survey = Survey {
+                connector,
+                known,
+                views: Vec::new(),
+                failure: unavailable("no node of the cluster is known"),
+            };
+            let view = survey.run(nodes, &identity.seeds).await?;
+            map.write().replace(view);
+            Ok(())
         };
         self.refreshing.join(refreshing).await
     }
 }
 
+impl Identity {
+    /// Connects to a master, and refuses it unless it is a node of this cluster.
+    pub(crate) async fn connect(
+        &self,
+        address: &Address,
+        connector: &Connector,
+    ) -> Result<Connection, StoreError> {
+        let foreign = || {
+            unavailable("a master's address leads to an empty node, or to one of another cluster")
+        };
+        // The other nodes have noticed it, and list the master without an address.
+        if address.port == 0 {
+            return Err(foreign());
+        }
+
+        let connection = connector.connect(address).await?;
+        let view = View::of(&connection, self.seeds.contains(address));
+        let view = within(connector.timeout / 2, view).await?;
+        if !self.members.read().include(&view) {
+            return Err(foreign());
+        }
+        Ok(connection)
+    }
+}
+
 impl Map {
     fn node_at(&mut self, address: Address) -> Arc<Node> {
-        let node = self.nodes.entry(address.clone());
-        Arc::clone(node.or_insert_with(|| Arc::new(Node::new(Locator::Address(address)))))
+        let node = self.nodes.entry(address.clone()).or_insert_with(|| {
+            let locator = Locator::Member(address, Arc::clone(&self.identity));
+            Arc::new(Node::new(locator))
+        });
+        Arc::clone(node)
     }
 
     /// Replaces the map. Nodes that still serve slots keep their connections.
-    fn replace(&mut self, slot_map: SlotMap) {
+    fn replace(&mut self, view: View) {
+        let View {
+            slot_map, members, ..
+        } = view;
+
+        // In a rebuilt cluster, a new node is the successor of the one that had its address.
+        if !self.identity.members.read().overlap(&members) {
+            self.nodes.retain(|_, node| node.open().is_some());
+        }
+        *self.identity.members.write() = members;
+
         let mut masters = vec![None; usize::from(SLOTS)];
         for range in slot_map.ranges() {
             let node = self.node_at(range.master.address.clone());
@@ -147,15 +207,86 @@ impl Map {
     }
 }
 
-async fn query_slot_map(connector: &Connector, address: &Address) -> Result<SlotMap, StoreError> {
-    let timeout = connector.timeout / 2;
-    let query = async {
-        let node = connector.open(address).await?;
-        SlotMap::known_to(&node).await
-    };
+/// The views that one update of the map has collected.
+struct Survey {
+    connector: Connector,
+    known: Members,
+    views: Vec<View>,
+    /// The last error of a node.
+    failure: StoreError,
+}
 
-    // A node that hangs must leave time to ask the others.
-    tokio::time::timeout(timeout, query)
-        .await
-        .unwrap_or_else(|_| Err(unavailable("timed out waiting for a node")))
+impl Survey {
+    /// Asks the known nodes, and then the seeds, until a view is good enough.
+    async fn run(mut self, nodes: HashSet<Address>, seeds: &[Address]) -> Result<View, StoreError> {
+        if let Some(view) = self.ask(Vec::from_iter(nodes), false).await {
+            return Ok(view);
+        }
+
+        let mut addresses = Vec::new();
+        for lookup in join_all(seeds.iter().map(|seed| self.connector.resolve(seed))).await {
+            match lookup {
+                Ok(resolved) => addresses.extend(resolved),
+                Err(error) => self.failure = error,
+            }
+        }
+        let seeds = addresses.len();
+        if let Some(view) = self.ask(addresses, true).await {
+            return Ok(view);
+        }
+
+        match choose(&self.known, &self.views, seeds) {
+            Some(choice) => Ok(choice.view.clone()),
+            None if self.views.is_empty() => Err(self.failure),
+            None => Err(unavailable("some of the addresses lead to another cluster")),
+        }
+    }
+
+    /// Asks one node after the other. Returns a view as soon as no other could be better.
+    async fn ask(&mut self, addresses: Vec<Address>, are_seeds: bool) -> Option<View> {
+        let count = addresses.len();
+        let mut waiting = addresses.into_iter();
+        let mut asking = FuturesUnordered::new();
+
+        loop {
+            let next = waiting.next();
+            asking.extend(next.map(|address| query_view(&self.connector, address, are_seeds)));
+
+            let Ok(answer) = timeout(HEAD_START, asking.next()).await else {
+                continue;
+            };
+            match answer? {
+                Ok(view) => self.views.push(view),
+                Err(error) => self.failure = error,
+            }
+
+            let choice = choose(&self.known, &self.views, count);
+            if let Some(choice) = choice.filter(|choice| choice.is_final) {
+                return Some(choice.view.clone());
+            }
+        }
+    }
+}
+
+async fn query_view(
+    connector: &Connector,
+    address: Address,
+    is_seed: bool,
+) -> Result<View, StoreError> {
+    let query = async { View::of(&connector.open(&address).await?, is_seed).await };
+    let view = within(connector.timeout, query).await?;
+
+    // It was removed from the cluster, or has not joined it yet.
+    if view.slot_map.ranges().is_empty() {
+        return Err(unavailable("a node knows no slots of the cluster"));
+    }
+    Ok(view)
+}
+
+async fn within(
+    limit: Duration,
+    query: impl Future<Output = Result<View, StoreError>>,
+) -> Result<View, StoreError> {
+    let view = timeout(limit, query).await;
+    view.unwrap_or_else(|_| Err(unavailable("timed out waiting for a node")))
 }

@@ -1,6 +1,6 @@
 //! Servers, and their connections.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -9,12 +9,9 @@ use tokio::time::sleep;
 
 use crate::redis::address::Address;
 use crate::redis::connection::{Connection, Connector};
-use crate::redis::routing::sentinel::Sentinels;
+use crate::redis::routing::cluster::Identity;
+use crate::redis::routing::sentinels::Sentinels;
 use crate::redis::routing::single_flight::SingleFlight;
-
-/// The interval at which the sentinels are polled. Their event `+switch-master` comes too late:
-/// the sentinel that leads a fail-over sends it only once the other replicas follow the new master.
-const SENTINEL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The time that a server needs to notice that a connection was closed.
 const CLOSE_DELAY: Duration = Duration::from_millis(20);
@@ -35,9 +32,11 @@ struct Current(Mutex<Option<Arc<Connection>>>);
 #[derive(Debug)]
 pub(crate) enum Locator {
     Address(Address),
+    /// A master of this cluster, which each new connection has to confirm.
+    Member(Address, Arc<Identity>),
     /// The sentinels know its address. They are asked for each new connection, and while it
     /// exists.
-    Sentinels(Sentinels),
+    Sentinels(Arc<Sentinels>),
 }
 
 impl Node {
@@ -67,17 +66,18 @@ impl Node {
                 return Ok(connection);
             }
 
-            let address = locator.address().await?;
-            let mut connection = connector.connect(&address).await;
+            let address = locator.address(&current).await?;
+            let mut connection = locator.connect(&address, &connector).await;
             // The server may grant no further connection while the last one is open.
             if connection.is_err() && current.close_unused() {
                 sleep(CLOSE_DELAY).await;
-                connection = connector.connect(&address).await;
+                connection = locator.connect(&address, &connector).await;
             }
             let connection = Arc::new(connection?);
 
-            if let Locator::Sentinels(_) = *locator {
-                tokio::spawn(close_when_replaced(Arc::downgrade(&connection), locator));
+            if let Locator::Sentinels(sentinels) = &*locator {
+                let watched = Arc::downgrade(&connection);
+                tokio::spawn(Arc::clone(sentinels).close_when_replaced(watched));
             }
 
             let last = current.0.lock().replace(Arc::clone(&connection));
@@ -98,7 +98,15 @@ impl Node {
 
     /// The current address.
     pub(crate) async fn address(&self) -> Result<Address, StoreError> {
-        self.locator.address().await
+        self.locator.address(&self.current).await
+    }
+
+    /// The warning about sentinels that disagree, if they do.
+    pub(crate) fn warning(&self) -> Option<String> {
+        match &*self.locator {
+            Locator::Sentinels(sentinels) => sentinels.warning(),
+            Locator::Address(_) | Locator::Member(..) => None,
+        }
     }
 
     /// The open connection, if there is one.
@@ -107,29 +115,26 @@ impl Node {
     }
 }
 
-/// Closes a connection once the sentinels name another master. After `SENTINEL FAILOVER`, the old
-/// master accepts writes for ten more seconds and loses them, so even calls in flight must fail.
-///
-/// It also watches a connection that has timed out, because a late reply puts that back in use.
-async fn close_when_replaced(connection: Weak<Connection>, locator: Arc<Locator>) {
-    loop {
-        sleep(SENTINEL_INTERVAL).await;
-        let master = locator.address().await;
-        let Some(connection) = connection.upgrade() else {
-            return;
-        };
-
-        if master.is_ok_and(|master| master != *connection.address()) {
-            return connection.close();
+impl Locator {
+    async fn address(&self, current: &Current) -> Result<Address, StoreError> {
+        match self {
+            Self::Address(address) | Self::Member(address, _) => Ok(address.clone()),
+            Self::Sentinels(sentinels) => {
+                let last = current.0.lock().clone();
+                // Boxed, because the future is large, and only one kind of store needs it.
+                Box::pin(sentinels.master(last.as_deref())).await
+            }
         }
     }
-}
 
-impl Locator {
-    async fn address(&self) -> Result<Address, StoreError> {
+    async fn connect(
+        &self,
+        address: &Address,
+        connector: &Connector,
+    ) -> Result<Connection, StoreError> {
         match self {
-            Self::Address(address) => Ok(address.clone()),
-            Self::Sentinels(sentinels) => sentinels.master().await,
+            Self::Member(_, cluster) => Box::pin(cluster.connect(address, connector)).await,
+            Self::Address(_) | Self::Sentinels(_) => connector.connect(address).await,
         }
     }
 }

@@ -1,91 +1,163 @@
-//! Sentinels, which know the current master.
+//! One sentinel, and its last answer.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use redis::{FromRedisValue, Value};
+use redis::{FromRedisValue, RedisResult, Value};
+use session_core::store::wait::Deadline;
 use session_core::{ErrorKind, StoreError};
 
 use crate::redis::address::Address;
 use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::{config, of_connecting, unavailable};
+use crate::redis::routing::election::Report;
 
-/// The sentinels that monitor a master.
+/// The time within which all sentinels hear of a fail-over. They talk every two seconds.
+pub(super) const PROPAGATION: Duration = Duration::from_secs(10);
+
 #[derive(Debug)]
-pub(crate) struct Sentinels {
-    addresses: Vec<Address>,
-    /// The master's name.
-    name: Box<str>,
-    connector: Connector,
-    /// The connection to the sentinel that answered last.
-    last: Mutex<Option<Arc<Connection>>>,
+pub(super) struct Sentinel {
+    pub(super) address: Address,
+    state: Mutex<State>,
+    /// The master that it named, if it was outvoted at the last choice.
+    outvoted: Mutex<Option<Address>>,
 }
 
-impl Sentinels {
-    pub(crate) fn new(addresses: Vec<Address>, name: Box<str>, connector: Connector) -> Self {
+#[derive(Clone, Debug)]
+enum State {
+    Unasked,
+    Answered(Arc<Connection>, Report),
+    Failed,
+}
+
+impl Sentinel {
+    pub(super) fn new(address: Address) -> Self {
         Self {
-            addresses,
-            name,
-            connector,
-            last: Mutex::default(),
+            address,
+            state: Mutex::new(State::Unasked),
+            outvoted: Mutex::default(),
         }
     }
 
-    /// The address of the master: from the sentinel that answered last, or else the first that
-    /// does.
-    pub(crate) async fn master(&self) -> Result<Address, StoreError> {
-        let known = self.last.lock().clone().filter(|last| last.is_open());
+    pub(super) fn was_asked(&self) -> bool {
+        !matches!(*self.state.lock(), State::Unasked)
+    }
 
-        // If the open connection fails, its sentinel is probably down, so it is tried again last.
-        let mut others = Vec::from_iter(self.addresses.iter().map(|address| (address, None)));
-        others.sort_by_key(|(address, _)| {
-            known
-                .as_ref()
-                .is_some_and(|last| last.address() == *address)
-        });
-        let known = known.iter().map(|last| (last.address(), Some(last)));
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(*self.state.lock(), State::Failed)
+    }
 
-        let mut failure = config("the URL has no sentinel");
-        for (address, open) in Vec::from_iter(known.chain(others)) {
-            let querying = async {
-                let sentinel = match open {
-                    Some(sentinel) => Arc::clone(sentinel),
-                    None => Arc::new(self.connector.open(address).await?),
-                };
-                let master = self.query_master(&sentinel).await?;
-                *self.last.lock() = Some(sentinel);
-                Ok(master)
+    /// The last answer, unless a query has failed since.
+    pub(super) fn report(&self) -> Option<Report> {
+        let (_, report) = self.last()?;
+        Some(Report {
+            switched_until: report.switched_until.filter(|until| !until.has_passed()),
+            is_outvoted: self.outvoted.lock().as_ref() == Some(&report.master),
+            ..report
+        })
+    }
+
+    /// Notes whether this sentinel was outvoted when it gave `report`.
+    pub(super) fn set_outvoted(&self, report: &Report, is_outvoted: bool) {
+        *self.outvoted.lock() = is_outvoted.then(|| report.master.clone());
+    }
+
+    /// Asks for the master of this name, and keeps the answer.
+    pub(super) async fn ask(&self, name: &str, connector: &Connector) -> Result<(), StoreError> {
+        let last = self.last();
+        let asking = async {
+            let (connection, before) = match &last {
+                Some((open, report)) if open.is_open() => (Arc::clone(open), Some(report)),
+                _ => (Arc::new(connector.open(&self.address).await?), None),
             };
+            let report = query_report(&connection, name, before).await?;
+            Ok(State::Answered(connection, report))
+        };
+        let answer = Deadline::after(connector.timeout).within(asking).await;
+        let answer = answer.unwrap_or_else(|| Err(unavailable("timed out waiting for a sentinel")));
 
-            // A sentinel that hangs must leave time to ask the others.
-            failure = match tokio::time::timeout(self.connector.timeout, querying).await {
-                Ok(Ok(master)) => return Ok(master),
-                Ok(Err(error)) => error,
-                Err(_) => unavailable("timed out waiting for a sentinel"),
-            };
-            *self.last.lock() = None;
+        let mut state = self.state.lock();
+        let is_reconnected = matches!(&*state, State::Answered(now, _)
+            if last.is_none_or(|(then, _)| !Arc::ptr_eq(now, &then)));
+        match &answer {
+            Ok(answered) => *state = answered.clone(),
+            // Another query has succeeded meanwhile.
+            Err(_) if is_reconnected => {}
+            Err(_) => *state = State::Failed,
         }
-        Err(failure)
+        answer.map(drop)
     }
 
-    async fn query_master(&self, sentinel: &Connection) -> Result<Address, StoreError> {
-        let mut command = redis::cmd("SENTINEL");
-        command.arg("get-master-addr-by-name").arg(&*self.name);
-        let reply = sentinel.query(&command).await.map_err(|error| {
-            let why = format!(
-                "the sentinels have users of their own: call `sentinel_login`, or give store-url \
-                 `sentinel_password`: {error}"
-            );
-            match of_connecting(error) {
-                refused if refused.kind() == ErrorKind::Config => refused.because(why),
-                error => error,
-            }
-        })?;
-
-        if reply == Value::Nil {
-            return Err(config("the sentinels know no master of this name"));
+    fn last(&self) -> Option<(Arc<Connection>, Report)> {
+        match &*self.state.lock() {
+            State::Answered(connection, report) => Some((Arc::clone(connection), report.clone())),
+            State::Unasked | State::Failed => None,
         }
-        let (host, port) = <(String, u16)>::from_redis_value(reply).map_err(unavailable)?;
-        Ok(Address::new(&host, port))
     }
+}
+
+/// Asks a sentinel, whose previous answer on this connection was `before`.
+async fn query_report(
+    sentinel: &Connection,
+    name: &str,
+    before: Option<&Report>,
+) -> Result<Report, StoreError> {
+    // The epoch comes first, so that a new one is never paired with the old master. A query that
+    // was refused is not repeated, because the sentinel logs each refusal.
+    let epoch = match before {
+        Some(Report { epoch: None, .. }) => None,
+        _ => query_epoch(sentinel, name).await,
+    };
+    let master = query_master(sentinel, name).await?;
+
+    let switched_until = match before {
+        Some(before) if before.master != master => Some(Deadline::after(PROPAGATION)),
+        Some(before) => before.switched_until,
+        None => None,
+    };
+    Ok(Report {
+        master,
+        epoch,
+        switched_until,
+        is_outvoted: false,
+    })
+}
+
+/// This reply has an address, too. But that is still the old one during a fail-over.
+async fn query_epoch(sentinel: &Connection, name: &str) -> Option<u64> {
+    let reply = match query(sentinel, "master", name).await {
+        // That is no refusal, and the sentinel may be configured before the next query.
+        Err(error) if error.to_string().contains("No such master") => return Some(0),
+        reply => reply.ok()?,
+    };
+    let fields = Vec::<(String, String)>::from_redis_value(reply).ok()?;
+    let (_, epoch) = fields.iter().find(|(field, _)| field == "config-epoch")?;
+    epoch.parse().ok()
+}
+
+async fn query_master(sentinel: &Connection, name: &str) -> Result<Address, StoreError> {
+    let reply = query(sentinel, "get-master-addr-by-name", name).await;
+    let reply = reply.map_err(|error| {
+        let why = format!(
+            "the sentinels have users of their own: call `sentinel_login`, or give store-url \
+             `sentinel_password`: {error}"
+        );
+        match of_connecting(error) {
+            refused if refused.kind() == ErrorKind::Config => refused.because(why),
+            error => error,
+        }
+    })?;
+
+    if reply == Value::Nil {
+        return Err(config("the sentinels know no master of this name"));
+    }
+    let (host, port) = <(String, u16)>::from_redis_value(reply).map_err(unavailable)?;
+    Ok(Address::new(&host, port))
+}
+
+async fn query(sentinel: &Connection, subcommand: &str, name: &str) -> RedisResult<Value> {
+    let mut command = redis::cmd("SENTINEL");
+    command.arg(subcommand).arg(name);
+    sentinel.query(&command).await
 }

@@ -6,14 +6,22 @@ use session_core::store::{Shard, StoreError};
 use crate::redis::address::Address;
 use crate::redis::connection::Connection;
 use crate::redis::error::unavailable;
-use crate::redis::protocol::keys::slot_of_shard;
+use crate::redis::protocol::keys::{SLOTS, slot_of_shard};
 
 /// The assignment of slots to masters. Two are equal if the same masters serve the same slots, even
 /// at other addresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct SlotMap {
     /// Sorted by slot.
     ranges: Vec<Range>,
+    /// The servers that may become masters.
+    replicas: Vec<Master>,
+}
+
+impl PartialEq for SlotMap {
+    fn eq(&self, other: &Self) -> bool {
+        self.ranges == other.ranges
+    }
 }
 
 /// Adjacent slots of one master.
@@ -53,6 +61,7 @@ impl SlotMap {
                 last: u16::MAX,
                 master,
             }],
+            replicas: Vec::new(),
         }
     }
 
@@ -71,14 +80,36 @@ impl SlotMap {
             return None;
         };
 
+        // They follow the slots and the master of their range.
+        let replicas = ranges
+            .iter()
+            .flat_map(|range| range.as_sequence().unwrap_or_default().iter().skip(3))
+            .filter_map(|replica| Master::read(replica, source))
+            .collect();
+
         let ranges = ranges.iter().map(|range| Range::read(range, source));
         let mut ranges: Vec<_> = ranges.collect::<Option<_>>()?;
         ranges.sort_unstable_by_key(|range| range.first);
-        Some(Self { ranges })
+        Some(Self { ranges, replicas })
     }
 
     pub(crate) fn ranges(&self) -> &[Range] {
         &self.ranges
+    }
+
+    /// Returns whether every slot has a master.
+    pub(crate) fn is_complete(&self) -> bool {
+        let lengths = self
+            .ranges
+            .iter()
+            .map(|range| (range.first..=range.last).len());
+        lengths.sum::<usize>() >= usize::from(SLOTS)
+    }
+
+    /// The masters and their replicas, some of them more than once.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Master> {
+        let masters = self.ranges.iter().map(|range| &range.master);
+        masters.chain(&self.replicas)
     }
 
     /// Each master once, sorted by its first slot.
@@ -107,18 +138,24 @@ impl SlotMap {
 }
 
 impl Range {
-    /// Reads a range: its first and last slot, then its master with host, port and id.
+    /// Reads a range: its first and last slot, then its master.
     fn read(range: &Value, source: &Address) -> Option<Self> {
-        let [
-            Value::Int(first),
-            Value::Int(last),
-            Value::Array(master),
-            ..,
-        ] = range.as_sequence()?
-        else {
+        let [Value::Int(first), Value::Int(last), master, ..] = range.as_sequence()? else {
             return None;
         };
-        let [host, Value::Int(port), Value::BulkString(name), ..] = &**master else {
+
+        Some(Self {
+            first: u16::try_from(*first).ok()?,
+            last: u16::try_from(*last).ok()?,
+            master: Master::read(master, source)?,
+        })
+    }
+}
+
+impl Master {
+    /// Reads a node's host, port and id.
+    fn read(node: &Value, source: &Address) -> Option<Self> {
+        let [host, Value::Int(port), Value::BulkString(name), ..] = node.as_sequence()? else {
             return None;
         };
 
@@ -129,12 +166,8 @@ impl Range {
         };
 
         Some(Self {
-            first: u16::try_from(*first).ok()?,
-            last: u16::try_from(*last).ok()?,
-            master: Master {
-                name: str::from_utf8(name).ok()?.into(),
-                address: Address::new(host, u16::try_from(*port).ok()?),
-            },
+            name: str::from_utf8(name).ok()?.into(),
+            address: Address::new(host, u16::try_from(*port).ok()?),
         })
     }
 }

@@ -1,0 +1,296 @@
+//! The sentinels that monitor a master. All are asked, and `election` weighs their answers.
+
+use std::collections::{HashMap, HashSet};
+use std::convert::Infallible;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use parking_lot::Mutex;
+use session_core::store::wait::Deadline;
+use session_core::{ErrorKind, StoreError};
+use tokio::time::{MissedTickBehavior, interval, sleep};
+
+use crate::redis::address::Address;
+use crate::redis::connection::{Connection, Connector};
+use crate::redis::error::unavailable;
+use crate::redis::protocol::server_info::ServerInfo;
+use crate::redis::routing::election::{Choice, Report, choose, is_outvoted};
+use crate::redis::routing::sentinel::{PROPAGATION, Sentinel};
+
+/// The interval at which the sentinels are polled. Their event `+switch-master` comes too late:
+/// the sentinel that leads a fail-over sends it only once the other replicas follow the new master.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The interval at which their host names are resolved in the background.
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub(crate) struct Sentinels {
+    /// The addresses in the URL.
+    addresses: Vec<Address>,
+    /// The master's name.
+    name: Box<str>,
+    connector: Connector,
+    /// The connector for the servers that they name.
+    to_masters: Connector,
+    /// A sentinel for each IP address of each host name.
+    known: Mutex<Vec<Arc<Sentinel>>>,
+    /// The time from which `known` is too old for a new connection.
+    known_until: Mutex<Deadline>,
+    disagreement: Mutex<Option<Disagreement>>,
+}
+
+#[derive(Debug)]
+struct Disagreement {
+    /// The time from which a fail-over no longer explains it.
+    lasting_from: Deadline,
+    /// Set from then on.
+    warning: Option<String>,
+}
+
+impl Sentinels {
+    pub(crate) fn new(
+        addresses: Vec<Address>,
+        name: Box<str>,
+        connector: Connector,
+        to_masters: Connector,
+    ) -> Self {
+        Self {
+            addresses,
+            name,
+            connector,
+            to_masters,
+            known: Mutex::default(),
+            known_until: Mutex::new(Deadline::after(Duration::ZERO)),
+            disagreement: Mutex::default(),
+        }
+    }
+
+    /// Asks for the address of the master. `last` is the last connection to one.
+    pub(crate) async fn master(&self, last: Option<&Connection>) -> Result<Address, StoreError> {
+        if self.known_until.lock().has_passed() {
+            self.resolve().await?;
+        }
+        // The connections may have been dropped, or the sentinels may have moved.
+        if self.ask_all().await.is_err() {
+            self.resolve().await?;
+            self.ask_all().await?;
+        }
+
+        let elected = self.elect(last).await;
+        elected.unwrap_or_else(|| Err(unavailable("no sentinel answers")))
+    }
+
+    /// Closes a connection once its server is no longer the master. After `SENTINEL FAILOVER`, the
+    /// old master accepts writes for ten more seconds and loses them, so even calls in flight must
+    /// fail.
+    ///
+    /// It also watches a connection that has timed out, because a late reply puts that back in use.
+    pub(crate) async fn close_when_replaced(self: Arc<Self>, connection: Weak<Connection>) {
+        tokio::select! {
+            () = self.poll(connection) => {}
+            never = self.keep_resolving() => match never {},
+        }
+    }
+
+    /// The warning about sentinels that have disagreed for longer than a fail-over takes.
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.disagreement.lock().as_ref()?.warning.clone()
+    }
+
+    /// Asks each sentinel on its own, so that a silent one delays no other's news.
+    async fn poll(&self, connection: Weak<Connection>) {
+        let mut ticks = interval(POLL_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut asking = FuturesUnordered::new();
+        let mut busy = HashSet::new();
+
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => {
+                    let mut idle = self.known();
+                    idle.retain(|sentinel| busy.insert(sentinel.address.clone()));
+                    asking.extend(idle.into_iter().map(|sentinel| self.ask_for_news(sentinel)));
+                }
+                Some((address, has_news)) = asking.next() => {
+                    busy.remove(&address);
+                    if !has_news {
+                        continue;
+                    }
+                }
+            }
+
+            let Some(connection) = connection.upgrade() else {
+                return;
+            };
+            match self.elect(Some(&connection)).await {
+                Some(Ok(master)) if master == *connection.address() => {}
+                Some(_) => return connection.close(),
+                // Without sentinels, there is no fail-over either.
+                None => {}
+            }
+        }
+    }
+
+    /// Returns the sentinel's address, and whether it has changed its answer.
+    async fn ask_for_news(&self, sentinel: Arc<Sentinel>) -> (Address, bool) {
+        let before = sentinel.report();
+        let answered = sentinel.ask(&self.name, &self.connector).await;
+        let has_news = answered.is_ok() && before.is_some() && sentinel.report() != before;
+        (sentinel.address.clone(), has_news)
+    }
+
+    /// Asks all sentinels, and fails if none answers. It waits for each that was never asked, and
+    /// for a majority of those that answered last time: one of them knows the last fail-over.
+    async fn ask_all(&self) -> Result<(), StoreError> {
+        let known = self.known();
+        let mut asking: FuturesUnordered<_> = known
+            .iter()
+            .map(|sentinel| sentinel.ask(&self.name, &self.connector))
+            .collect();
+
+        let mut answers = 0;
+        let mut failure = unavailable("no sentinel is known");
+        while let Some(answer) = asking.next().await {
+            match answer {
+                Ok(()) => answers += 1,
+                // A refused login says more than another sentinel that is down.
+                Err(_) if failure.kind() == ErrorKind::Config => {}
+                Err(error) => failure = error,
+            }
+
+            let alive = known.iter().filter(|sentinel| !sentinel.has_failed());
+            if 2 * answers > alive.count() && known.iter().all(|sentinel| sentinel.was_asked()) {
+                break;
+            }
+        }
+        if answers == 0 { Err(failure) } else { Ok(()) }
+    }
+
+    /// Chooses the master by the last answers. `None` if there are none.
+    async fn elect(&self, last: Option<&Connection>) -> Option<Result<Address, StoreError>> {
+        let (sentinels, reports): (Vec<_>, Vec<_>) = self
+            .known()
+            .into_iter()
+            .filter_map(|sentinel| sentinel.report().map(|report| (sentinel, report)))
+            .unzip();
+
+        let disagreement = describe_disagreement(&sentinels, &reports);
+        self.note_disagreement(disagreement.as_deref());
+        if reports.is_empty() {
+            return None;
+        }
+
+        let mut probed = HashMap::new();
+        if let Some(open) = last.filter(|connection| connection.is_open()) {
+            probed.insert(open.address().clone(), true);
+        }
+        let master = loop {
+            match choose(&reports, last.map(Connection::address), &probed) {
+                Choice::Master(master) => break master,
+                Choice::Undecided => return Some(Err(unavailable(disagreement?))),
+                Choice::Probe(address) => {
+                    let is_master = self.is_master(&address).await;
+                    probed.insert(address, is_master);
+                }
+            }
+        };
+
+        for (sentinel, report) in sentinels.iter().zip(&reports) {
+            sentinel.set_outvoted(report, is_outvoted(report, &reports, &master));
+        }
+        Some(Ok(master))
+    }
+
+    async fn is_master(&self, address: &Address) -> bool {
+        let probe = async {
+            let server = self.to_masters.open(address).await.ok()?;
+            let info = server.info(Some("replication")).await.ok()?;
+            ServerInfo::new(&info).check_role().ok()
+        };
+        let deadline = Deadline::after(self.connector.timeout);
+        deadline.within(probe).await.flatten().is_some()
+    }
+
+    /// Logs a disagreement once, when it has lasted.
+    fn note_disagreement(&self, description: Option<&str>) {
+        let mut noted = self.disagreement.lock();
+        let Some(description) = description else {
+            *noted = None;
+            return;
+        };
+
+        let noted = noted.get_or_insert_with(|| Disagreement {
+            lasting_from: Deadline::after(PROPAGATION),
+            warning: None,
+        });
+        if noted.lasting_from.has_passed() && noted.warning.replace(description.into()).is_none() {
+            tracing::warn!("{description}");
+        }
+    }
+
+    async fn keep_resolving(&self) -> Infallible {
+        loop {
+            sleep(RESOLVE_INTERVAL).await;
+            // The next connection reports it if no name is left.
+            let _ = self.resolve().await;
+        }
+    }
+
+    /// Finds the sentinels behind the URL's host names. Fails if there is none.
+    async fn resolve(&self) -> Result<(), StoreError> {
+        let lookups = self.addresses.iter();
+        let lookups = join_all(lookups.map(|address| self.connector.resolve(address))).await;
+
+        let mut known = self.known.lock();
+        let mut found = Vec::new();
+        let mut outcome = Ok(());
+        for (named, lookup) in self.addresses.iter().zip(lookups) {
+            match lookup {
+                Ok(addresses) => found.extend(addresses.into_iter().map(|address| {
+                    let same = known.iter().find(|sentinel| sentinel.address == address);
+                    same.map_or_else(|| Arc::new(Sentinel::new(address)), Arc::clone)
+                })),
+                // DNS may be down while the sentinels are not.
+                Err(error) => {
+                    let is_kept = |sentinel: &&Arc<Sentinel>| {
+                        sentinel.address.is_resolved_from(named) && !sentinel.has_failed()
+                    };
+                    found.extend(known.iter().filter(is_kept).cloned());
+                    outcome = Err(error);
+                }
+            }
+        }
+
+        *known = found;
+        *self.known_until.lock() = Deadline::after(3 * RESOLVE_INTERVAL);
+        if known.is_empty() { outcome } else { Ok(()) }
+    }
+
+    fn known(&self) -> Vec<Arc<Sentinel>> {
+        self.known.lock().clone()
+    }
+}
+
+/// Lists who names which master, unless all name the same one, and none was outvoted.
+fn describe_disagreement(sentinels: &[Arc<Sentinel>], reports: &[Report]) -> Option<String> {
+    let first = reports.first()?;
+    let agrees = |report: &Report| report.master == first.master && !report.is_outvoted;
+    if reports.iter().all(agrees) {
+        return None;
+    }
+
+    let claims = sentinels
+        .iter()
+        .zip(reports)
+        .filter_map(|(sentinel, report)| {
+            Some(format!(
+                "{} names {}",
+                sentinel.address.resolved?, report.master
+            ))
+        });
+    let claims = Vec::from_iter(claims).join(", ");
+    Some(format!("the sentinels disagree about the master: {claims}"))
+}

@@ -1,0 +1,193 @@
+//! The views that nodes have of their cluster, and the choice among them.
+//!
+//! An address may pass to a node of another cluster, so a cluster is known by the ids of its nodes.
+
+use std::collections::HashSet;
+
+use futures_util::future::join;
+use redis::FromRedisValue as _;
+use session_core::StoreError;
+
+use crate::redis::address::Address;
+use crate::redis::connection::Connection;
+use crate::redis::routing::slot_map::SlotMap;
+
+/// The number of views of one cluster after which no better one is sought.
+const ENOUGH: usize = 5;
+
+/// One node's view of its cluster.
+#[derive(Clone, Debug)]
+pub(super) struct View {
+    pub(super) slot_map: SlotMap,
+    pub(super) members: Members,
+    /// `false` if the node cannot reach a majority of the masters, and so may have been replaced.
+    has_quorum: bool,
+    /// `true` if the node was reached at an address of the URL.
+    is_seed: bool,
+}
+
+/// The masters and replicas of a cluster.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Members {
+    ids: HashSet<Box<str>>,
+    pub(super) addresses: HashSet<Address>,
+}
+
+/// The best view so far.
+#[derive(Debug)]
+pub(super) struct Choice<'a> {
+    pub(super) view: &'a View,
+    /// `true` if no further node has to be asked.
+    pub(super) is_final: bool,
+}
+
+/// Chooses the healthiest view of the `known` cluster. Only if there is none, it takes that of the
+/// cluster to which most of the seeds that have answered belong. The URL has so many `seeds`.
+pub(super) fn choose<'a>(known: &Members, views: &'a [View], seeds: usize) -> Option<Choice<'a>> {
+    let mut trusted = Vec::from_iter(views.iter().filter(|view| known.include(view)));
+    let mut is_identified = true;
+
+    if trusted.is_empty() {
+        let of_seeds = || views.iter().filter(|view| view.is_seed);
+        trusted = of_seeds()
+            .map(|seed| Vec::from_iter(of_seeds().filter(|view| seed.members.include(view))))
+            .find(|cluster| 2 * cluster.len() > of_seeds().count())?;
+
+        // A known cluster is given up only once every node was asked.
+        is_identified = known.ids.is_empty() && trusted.len() >= ENOUGH.min(seeds / 2 + 1);
+    }
+
+    let health = |view: &&View| (view.has_quorum, view.slot_map.is_complete());
+    let view = trusted.iter().copied().max_by_key(health)?;
+    let is_best = health(&view) == (true, true) || trusted.len() >= ENOUGH;
+    Some(Choice {
+        view,
+        is_final: is_identified && is_best,
+    })
+}
+
+impl Members {
+    /// Returns whether a view is of this cluster.
+    pub(super) fn include(&self, view: &View) -> bool {
+        // A proxy may make up other ids for each socket.
+        self.overlap(&view.members) || view.is_seed && self.addresses == view.members.addresses
+    }
+
+    pub(super) fn overlap(&self, other: &Self) -> bool {
+        !self.ids.is_disjoint(&other.ids)
+    }
+}
+
+impl View {
+    pub(super) async fn of(node: &Connection, is_seed: bool) -> Result<Self, StoreError> {
+        let mut command = redis::cmd("CLUSTER");
+        command.arg("NODES");
+        let (slot_map, nodes) = join(SlotMap::known_to(node), node.query(&command)).await;
+
+        // A refusal proves nothing, and the slot map has most of the ids.
+        let nodes = nodes
+            .ok()
+            .and_then(|nodes| String::from_redis_value(nodes).ok());
+        Ok(Self::new(slot_map?, &nodes.unwrap_or_default(), is_seed))
+    }
+
+    /// `nodes` is the reply to `CLUSTER NODES`, which also has the nodes that have failed.
+    fn new(slot_map: SlotMap, nodes: &str, is_seed: bool) -> Self {
+        let mut members = Members::default();
+        for node in slot_map.nodes() {
+            members.ids.insert(node.name.clone());
+            members.addresses.insert(node.address.clone());
+        }
+
+        let mut masters = 0;
+        let mut reachable = 0;
+        for line in nodes.lines() {
+            let fields = Vec::from_iter(line.split(' '));
+            let [id, _address, flags, _, _, _, _, _, slots @ ..] = &*fields else {
+                continue;
+            };
+            members.ids.insert((*id).into());
+            if !slots.is_empty() {
+                masters += 1;
+                reachable += usize::from(!flags.split(',').any(|flag| flag.starts_with("fail")));
+            }
+        }
+
+        Self {
+            slot_map,
+            members,
+            has_quorum: masters == 0 || 2 * reachable > masters,
+            is_seed,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use redis::Value;
+
+    use super::*;
+
+    /// A view is the letters of its masters, which are at addresses of the same name, in lowercase.
+    /// Then `*` marks a seed, `-` a node without a quorum, and `/` a map that lacks slots. A choice
+    /// ends with `?` if more nodes have to be asked. The URL has three seeds.
+    const CASES: [(&str, &str, &str, &str); 14] = [
+        // situation, known cluster, views, choice
+        ("nothing has changed", "abc", "abc", "abc"),
+        ("a replica has taken over", "abc", "dbc", "dbc"),
+        ("a foreign node", "abc", "xyz", ""),
+        ("and one of ours", "abc", "xyz abc", "abc"),
+        ("foreign seeds", "abc", "xyz* xyz* abc-", "abc-?"),
+        ("a rebuilt cluster", "abc", "xyz* xyz*", "xyz*?"),
+        ("other ids at the same addresses", "abc", "ABC*", "ABC*"),
+        ("but not by the URL", "abc", "ABC", ""),
+        ("a partitioned master", "abc", "abc- dbc", "dbc"),
+        ("a lost slot", "abc", "abc/ dbc", "dbc"),
+        ("lost for good", "a", "a/ a/ a/ a/ a/", "a/"),
+        ("the first seed of a start", "", "xyz*", "xyz*?"),
+        ("the second disagrees", "", "xyz* abc*", ""),
+        ("the third decides", "", "xyz* abc* abc*", "abc*"),
+    ];
+
+    fn view(text: &str) -> View {
+        let masters = Vec::from_iter(text.matches(char::is_alphabetic));
+        let slots = if text.contains('/') { 16_000 } else { 16_384 };
+        let bulk = |text: &str| Value::BulkString(text.into());
+        let slot = |index: usize| i64::try_from(index * slots / masters.len()).unwrap();
+
+        let mut ranges = Vec::new();
+        let mut nodes = String::new();
+        for (index, id) in masters.iter().enumerate() {
+            let master = vec![bulk(&id.to_lowercase()), Value::Int(1), bulk(id)];
+            let [first, last] = [slot(index), slot(index + 1) - 1].map(Value::Int);
+            ranges.push(Value::Array(vec![first, last, Value::Array(master)]));
+
+            let is_lost = index > 0 && text.contains('-');
+            let flags = if is_lost { "master,fail?" } else { "master" };
+            nodes += &format!("{id} {id}:1@2 {flags} - 0 0 1 connected 0-1\n");
+        }
+
+        let slot_map = SlotMap::read(&Value::Array(ranges), &Address::new("asked", 1));
+        View::new(slot_map.unwrap(), &nodes, text.contains('*'))
+    }
+
+    #[test]
+    fn the_choice_is_the_same_in_each_order() {
+        for (situation, known, texts, expected) in CASES {
+            let mut texts = Vec::from_iter(texts.split(' '));
+
+            for _ in 0..texts.len() {
+                texts.rotate_left(1);
+                let views = Vec::from_iter(texts.iter().copied().map(view));
+                let chosen = choose(&view(known).members, &views, 3).map(|choice| {
+                    let at = views
+                        .iter()
+                        .position(|view| std::ptr::eq(view, choice.view));
+                    let more = if choice.is_final { "" } else { "?" };
+                    format!("{}{more}", texts[at.unwrap()])
+                });
+                assert_eq!(chosen.unwrap_or_default(), expected, "{situation}");
+            }
+        }
+    }
+}
