@@ -31,7 +31,7 @@ Examples:
   sessions end ID                         sign one of them out
   sessions end --user alice --reason 'lost phone'
   sessions count --json
-  sessions export --user alice > alice.json
+  sessions export --user alice > alice.jsonl    one session per line
 
 Stores:
   redis://:password@host/0, rediss://, redis-cluster://a,b, redis-sentinel://a,b/name
@@ -64,6 +64,7 @@ pub(super) enum Action {
     /// Shows one session
     Show {
         /// The session's id, from `list`
+        #[arg(value_parser = |text: &str| id(text, "list"))]
         id: SessionId,
         /// Also shows what the application keeps in it, which may be personal
         #[arg(long)]
@@ -114,7 +115,7 @@ pub(super) enum Action {
 #[command(group(ArgGroup::new("target").required(true).args(["ids", "user", "all"])))]
 pub(super) struct End {
     /// The ids of the sessions, from `list`
-    #[arg(value_name = "ID")]
+    #[arg(value_name = "ID", value_parser = |text: &str| id(text, "end"))]
     ids: Vec<SessionId>,
     /// All sessions of this user. Sign-ins that are under way are refused
     #[arg(long, value_name = "NAME")]
@@ -135,6 +136,12 @@ pub(super) struct End {
     /// terminal]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
+}
+
+/// Reads a session's id. Any other text is most likely a user's name, which `command` takes.
+fn id(text: &str, command: &str) -> Result<SessionId, String> {
+    text.parse()
+        .map_err(|error| format!("{error}. For a user's sessions: sessions {command} --user NAME"))
 }
 
 impl End {

@@ -6,12 +6,13 @@ use super::text::escaped;
 use crate::reply::Failure;
 use crate::request::Target;
 
-/// Asks whether to go on, if this would end several sessions. A `count` of `None` stands for all.
+/// Asks whether to go on, if this would end several sessions in `store`. A `count` of `None` stands
+/// for all.
 ///
 /// # Errors
 ///
 /// The answer is no, or nobody is there to answer.
-pub(super) fn ending(target: &Target, count: Option<u64>) -> Result<(), Failure> {
+pub(super) fn ending(target: &Target, count: Option<u64>, store: &str) -> Result<(), Failure> {
     let sessions = match count {
         Some(0 | 1) => return Ok(()),
         Some(count) => format!("{count} sessions"),
@@ -25,7 +26,10 @@ pub(super) fn ending(target: &Target, count: Option<u64>) -> Result<(), Failure>
         Target::User(user) => escaped(user),
         Target::Everybody | Target::AllButVisitors => "everybody".to_owned(),
     };
-    let question = format!("This ends {sessions}, and signs out {whom}.");
+    let question = format!(
+        "This ends {sessions} in {}, and signs out {whom}.",
+        escaped(store)
+    );
 
     if !io::stdin().is_terminal() {
         return Err(Failure::Refused(format!("{question} Add --yes to confirm")));
@@ -36,8 +40,28 @@ pub(super) fn ending(target: &Target, count: Option<u64>) -> Result<(), Failure>
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|_| refused())?;
 
-    match answer.trim() {
-        "y" | "Y" | "yes" => Ok(()),
-        _ => Err(refused()),
+    if is_yes(&answer) {
+        Ok(())
+    } else {
+        Err(refused())
+    }
+}
+
+fn is_yes(answer: &str) -> bool {
+    matches!(answer.trim().to_lowercase().as_str(), "y" | "yes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn yes_means_yes_in_any_case() {
+        assert!(
+            ["y\n", "Y\n", "yes\n", "Yes\r\n", " YES"]
+                .into_iter()
+                .all(is_yes)
+        );
+        assert!(!["", "\n", "n\n", "yesterday\n"].into_iter().any(is_yes));
     }
 }

@@ -85,6 +85,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         json,
         action,
     } = arguments;
+    let is_from_environment = store.is_none();
     let url = match store {
         Some(url) => url,
         None => store_url::from_env()?,
@@ -100,20 +101,29 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
         author.check_length()?;
     }
     let source = Source::open(&url).await?;
+    let store = source::describe(&url, is_from_environment);
 
-    // Ending sessions cannot be undone, so the operator first sees how many are affected.
-    if let Action::End(end) = &action
-        && !end.yes
-    {
-        let target = end.target();
-        confirm::ending(&target, count(&source, &target).await?)?;
+    // Ending sessions cannot be undone, so the operator first sees how many are affected, and where.
+    match &action {
+        Action::End(end) if !end.yes => {
+            let target = end.target();
+            confirm::ending(&target, count(&source, &target).await?, &store)?;
+        }
+        Action::End(end) if end.all => print::message(&format!("ending sessions in {store}")),
+        _ => {}
     }
 
     let replies = source.send(request).await?;
-    match &action {
+    let printed = match &action {
         Action::End(end) if end.all => follow_end_all(replies, &action, json, &url).await,
         _ => print_replies(replies, &action, json, &mut String::new()).await,
-    }
+    };
+
+    // The session may well exist, in another store.
+    printed.map_err(|failure| match failure {
+        Failure::NotFound(why) => Failure::NotFound(format!("{why}; the store is {store}")),
+        other => other,
+    })
 }
 
 /// Prints the replies to `end --all`. If it stops early, says how far it got and what to do.
@@ -197,7 +207,12 @@ async fn print_replies(
         return Err(Failure::NotFound(format!("{user:?} has no session")));
     }
     if action.limit(json) == Some(listed) {
-        print::note(&format!("the first {listed}: --limit 0 lists all"));
+        // A script that set no limit must learn of this one, too.
+        let cut = format!("the first {listed}: --limit 0 lists all");
+        match action {
+            Action::List { limit: None, .. } => print::message(&cut),
+            _ => print::note(&cut),
+        }
     }
     Ok(())
 }

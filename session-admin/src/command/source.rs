@@ -6,12 +6,15 @@ use session_core::Sessions;
 use store_url::AnyStore;
 use tokio::sync::mpsc;
 
+use super::print;
 use crate::admin::Admin;
 use crate::reply::{Failure, Reply};
 use crate::request::Request;
 
 /// The timeout for the next reply. Counting may take a while.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+/// The time after which the operator is told that the command is still waiting.
+const SILENCE: Duration = Duration::from_secs(5);
 /// The timeout of a purge, which replies only when it is done.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// The number of replies that are ready before they are printed.
@@ -30,6 +33,8 @@ pub(super) enum Source {
 pub(super) struct Replies {
     receiver: mpsc::Receiver<Reply>,
     timeout: Duration,
+    /// The notice for a long silence, until it has been printed.
+    notice: Option<&'static str>,
 }
 
 const IN_MEMORY: &str = "these sessions are in the memory of the application. It can serve this command on a socket: see \
@@ -65,6 +70,47 @@ pub(super) fn check(url: &str) -> Result<(), Failure> {
     Err(Failure::Refused(format!(
         "the store's URL does not begin with a known scheme. The accepted forms are {ACCEPTED}"
     )))
+}
+
+/// Names a store for the operator: its URL without a login, and the variable that it came from.
+pub(super) fn describe(url: &str, is_from_environment: bool) -> String {
+    let variable = ["SESSION_STORE", "DATABASE_URL", "REDIS_URL"]
+        .into_iter()
+        .find(|name| is_from_environment && std::env::var(name).is_ok_and(|value| value == url));
+
+    match variable {
+        Some(variable) => format!("{} (from {variable})", without_secrets(url)),
+        None => without_secrets(url),
+    }
+}
+
+/// Returns a URL without its login, and with only the options that say where the sessions are.
+fn without_secrets(url: &str) -> String {
+    let (scheme, rest) = url.trim().split_once(':').unwrap_or_default();
+    let (place, options) = rest.split_once('?').unwrap_or((rest, ""));
+
+    // Either the password has a `?`, or an option has an `@`: no part is safe to show.
+    if options.contains('@') {
+        return format!("{scheme}:…");
+    }
+
+    let slashes = if place.starts_with("//") { "//" } else { "" };
+    let place = match place.rsplit_once('@') {
+        Some((_, host)) => format!("{slashes}{host}"),
+        None => place.to_owned(),
+    };
+    let locations: Vec<_> = options
+        .split('&')
+        .filter(|option| {
+            let name = option.split('=').next();
+            matches!(name, Some("prefix" | "schema" | "table_prefix"))
+        })
+        .collect();
+
+    if locations.is_empty() {
+        return format!("{scheme}:{place}");
+    }
+    format!("{scheme}:{place}?{}", locations.join("&"))
 }
 
 impl Source {
@@ -119,13 +165,36 @@ impl Source {
             }
         }
 
-        Ok(Replies { receiver, timeout })
+        // A store's own timeouts report a server that hangs.
+        let notice = match self {
+            Self::Store(_) => None,
+            #[cfg(unix)]
+            Self::Application(_) => Some(
+                "still waiting for the application, which is busy or frozen. Ctrl-C stops waiting, \
+                 but does not withdraw the request",
+            ),
+        };
+        Ok(Replies {
+            receiver,
+            timeout,
+            notice,
+        })
     }
 }
 
 impl Replies {
     pub(super) async fn next(&mut self) -> Result<Reply, Failure> {
-        let next = tokio::time::timeout(self.timeout, self.receiver.recv())
+        let reply = async {
+            if let Ok(reply) = tokio::time::timeout(SILENCE, self.receiver.recv()).await {
+                return reply;
+            }
+            if let Some(notice) = self.notice.take() {
+                print::message(notice);
+            }
+            self.receiver.recv().await
+        };
+
+        let next = tokio::time::timeout(self.timeout, reply)
             .await
             .map_err(|_| Failure::Store("timed out waiting for a reply".to_owned()))?;
         next.ok_or_else(|| Failure::Store("there is no reply".to_owned()))
@@ -166,4 +235,27 @@ async fn relay(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_is_named_without_its_password() {
+        for (url, shown) in [
+            ("redis://:hunter2@db:6379/2", "redis://db:6379/2"),
+            ("mysql://me:hun@t/er2@db/shop", "mysql://db/shop"),
+            (
+                "postgres://db/shop?password=hunter2&schema=web",
+                "postgres://db/shop?schema=web",
+            ),
+            ("postgres://db/shop?password=hun@ter2", "postgres:…"),
+            ("redis://:hun?ter2@db", "redis:…"),
+            ("app:hunter2@db/shop", "app:db/shop"),
+            ("sqlite:shop.db", "sqlite:shop.db"),
+        ] {
+            assert_eq!(without_secrets(url), shown);
+        }
+    }
 }

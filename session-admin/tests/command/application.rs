@@ -161,9 +161,41 @@ async fn a_slow_end_shows_its_progress() {
             .await
             .unwrap();
         let mut errors = BufReader::new(command.stderr.take().unwrap()).lines();
+        let _store = errors.next_line().await.unwrap();
         errors.next_line().await.unwrap()
     });
     assert_eq!(shown.await.unwrap().as_deref(), Some("half"));
+}
+
+#[tokio::test]
+async fn a_frozen_application_is_reported_while_the_command_waits() {
+    let folder = tempfile::tempdir().unwrap();
+    let _frozen = tokio::net::UnixListener::bind(folder.path().join("s")).unwrap();
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_sessions"))
+        .args(["--store", &socket(folder.path(), "s"), "count"])
+        .stderr(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+
+    let mut errors = BufReader::new(command.stderr.take().unwrap()).lines();
+    let notice = tokio::time::timeout(Duration::from_secs(60), errors.next_line());
+    let notice = notice.await.unwrap().unwrap().unwrap();
+    assert!(notice.contains("still waiting"), "{notice}");
+    assert!(command.try_wait().unwrap().is_none());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_that_is_cut_says_so_without_a_terminal() {
+    let folder = tempfile::tempdir().unwrap();
+    let sessions = Sessions::new(MemoryStore::new());
+    crate::encryption::add_visitors(&sessions, 101).await;
+    let answers = Answers::new(sessions);
+    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+
+    let listed = run(&socket(folder.path(), "s"), &["list"]);
+    assert_eq!((listed.code, listed.stdout.lines().count()), (0, 101));
+    assert!(listed.stderr.contains("--limit 0"), "{}", listed.stderr);
 }
 
 struct Everybody;

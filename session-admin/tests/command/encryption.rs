@@ -125,7 +125,9 @@ async fn ending_all_sessions_recovers_from_a_lost_key() {
     assert_eq!((blind.code, &*blind.stdout), (2, ""), "{}", blind.stderr);
 
     let ended = run(&url, &["end", "--all", "--yes"]);
-    assert_eq!((&*ended.stdout, &*ended.stderr), ("4 sessions ended\n", ""));
+    ended.assert_prints("4 sessions ended\n");
+    let named = format!("ending sessions in {url} (from SESSION_STORE)\n");
+    assert_eq!(ended.stderr, named);
     let restarted = encrypted(&url, 'b', true).await;
     fill(&restarted).await;
     let answers = Answers::new(restarted).listen(folder.path().join("t"));

@@ -253,6 +253,9 @@ async fn ctrl_c_says_that_the_application_continues() {
         .unwrap();
     let mut errors = BufReader::new(command.stderr.take().unwrap()).lines();
 
+    let store = errors.next_line().await.unwrap().unwrap();
+    assert!(store.starts_with("ending sessions in app:"), "{store}");
+
     // Once it shows progress, it handles the signal.
     let (mut stream, _) = application.accept().await.unwrap();
     stream

@@ -28,6 +28,8 @@ fn usage_errors_say_how_to_correct_them() {
         ("mysql://", &["count"], "error: the URL names no database"),
         ("mongodb://me:hunter2@db/app", &["count"], "app:PATH"),
         ("sqlite:a.db", &["end"], "--user <NAME>|--all"),
+        ("sqlite:a.db", &["end", "alice"], "sessions end --user"),
+        ("sqlite:a.db", &["show", "alice"], "sessions list --user"),
         ("sqlite:a.db", &["end", "--all", "--by", &long], "keeps 200"),
         (
             "sqlite:a.db",
@@ -57,6 +59,24 @@ fn a_password_in_the_wrong_place_is_not_printed() {
         let refused = run(store, arguments);
         assert!(!refused.stderr.contains("hunter2"), "{}", refused.stderr);
         assert_ne!(refused.code, 0);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_wrong_store_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = format!("sqlite:{}", folder.path().join("empty.db").display());
+    let _tables = store_url::open(&store).await.unwrap();
+
+    for (arguments, code) in [
+        (&["end", "--all"][..], 2),
+        (&["end", "--all", "--yes"], 0),
+        (&["end", "--user", "alice"], 1),
+    ] {
+        let ended = run(&store, arguments);
+        assert_eq!(ended.code, code, "{}", ended.stderr);
+        let named = format!("{store} (from SESSION_STORE)");
+        assert!(ended.stderr.contains(&named), "{}", ended.stderr);
     }
 }
 
