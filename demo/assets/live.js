@@ -22,6 +22,7 @@
     item.append(at, text);
     item.className = over ? "new over" : "new";
     list.prepend(item);
+    hint.textContent = "";
     while (list.children.length > MAX_EVENTS) list.lastElementChild.remove();
   };
 
@@ -34,7 +35,7 @@
   source.addEventListener("ended", (event) => {
     source.close();
     say(event.data, true);
-    hint.textContent = "";
+    document.getElementById("session-record")?.remove();
     const link = document.createElement("a");
     link.href = location.pathname;
     link.textContent = "Reload the page";

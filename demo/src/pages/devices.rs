@@ -20,7 +20,9 @@ pub(crate) async fn list(
     Authenticated(user): Authenticated,
     query: Result<Query<notice::Query>, QueryRejection>,
 ) -> Result<Markup, Problem> {
-    let devices = user.devices().await?;
+    let mut devices = user.devices().await?;
+    devices.sort_by_key(|device| !device.current);
+
     let visitor = Visitor::of(&user).await?;
     let body = body(&devices, app.sessions().now());
     let notice = query.ok().and_then(|query| query.notice());

@@ -77,7 +77,8 @@ fn document(title: &str, csrf_token: Option<&str>, body: &Markup) -> Markup {
                 (body)
                 footer {
                     p {
-                        "A demo of sessions: the shop is not real. For operators: "
+                        "A demo of sessions: the shop is not real. To learn how sessions and tokens "
+                        "work, run " code { "cargo lab" } ". For operators: "
                         a href="/metrics" { "metrics" } ", " a href="/healthz" { "health" } "."
                     }
                 }

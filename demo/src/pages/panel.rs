@@ -13,6 +13,8 @@ use crate::app::App;
 const MAX_VALUE_CHARS: usize = 120;
 /// The maximum number of entries shown. Further entries are only counted.
 const MAX_ENTRIES: usize = 20;
+/// The beginning of the names of flash messages, which the page shows as notices.
+const FLASH_PREFIX: &str = "flashes:";
 
 pub(crate) fn panel(app: &App, visitor: &Visitor) -> Markup {
     let live = visitor.live();
@@ -37,7 +39,9 @@ pub(crate) fn panel(app: &App, visitor: &Visitor) -> Markup {
 pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
     html! {
         @match live {
-            Some((id, record)) => { (record_details(id, record, app.sessions().now())) }
+            Some((id, record)) => {
+                div #session-record { (record_details(id, record, app.sessions().now())) }
+            }
             None => {
                 dl { dt { "Session" } dd { "none: nothing is stored, and there is no cookie" } }
             }
@@ -131,9 +135,9 @@ fn secrets(record: &Record) -> Markup {
 
 fn entries(record: &Record) -> Markup {
     let own = || {
-        record
-            .entries()
-            .filter(|(name, _)| !name.starts_with(RESERVED_PREFIX))
+        record.entries().filter(|(name, _)| {
+            !name.starts_with(RESERVED_PREFIX) && !name.starts_with(FLASH_PREFIX)
+        })
     };
     let count = own().count();
     html! {

@@ -17,7 +17,7 @@ use crate::app::App;
 use crate::body::Form;
 use crate::credentials::{self, Device};
 use crate::problem::{Kind, Problem};
-use crate::users::{USERS, User};
+use crate::users::{self, USERS, User};
 
 pub(crate) async fn form(
     State(app): State<App>,
@@ -49,7 +49,7 @@ fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Mark
             @if failed.is_some() {
                 p.alert #wrong role="alert" { "The user name or the password is wrong." }
             }
-            form.stack method="post" action="/sign-in" {
+            form #sign-in .stack method="post" action="/sign-in" {
                 input type="hidden" name="return_to" value=(return_to);
                 label {
                     "User"
@@ -75,7 +75,7 @@ fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Mark
                 thead {
                     tr { th scope="col" { "User" } th scope="col" { "Password" } td {} }
                 }
-                tbody { @for user in &USERS { (row(user, return_to)) } }
+                tbody { @for user in &USERS { (row(user)) } }
             }
             p.hint {
                 "Signing in always creates a new session with a new id and a new cookie; "
@@ -85,20 +85,16 @@ fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Mark
     }
 }
 
-/// Renders a user with a button that fills in the form and sends it.
-fn row(user: &User, return_to: &str) -> Markup {
+/// Renders a user with a button that sends the form above in that user's name.
+fn row(user: &User) -> Markup {
     html! {
         tr {
             td { code { (user.name) } }
             td { code { (user.password) } }
             td.number {
-                form method="post" action="/sign-in" {
-                    input type="hidden" name="return_to" value=(return_to);
-                    input type="hidden" name="user" value=(user.name);
-                    input type="hidden" name="password" value=(user.password);
-                    button.quiet type="submit" aria-label={ "Sign in as " (user.name) } {
-                        "Sign in" span.wide { " as " (user.name) }
-                    }
+                button.quiet type="submit" form="sign-in" formnovalidate name="listed" value=(user.name)
+                    aria-label={ "Sign in as " (user.name) } {
+                    "Sign in" span.wide { " as " (user.name) }
                 }
             }
         }
@@ -109,6 +105,8 @@ fn row(user: &User, return_to: &str) -> Markup {
 pub(crate) struct SignInForm {
     user: String,
     password: String,
+    /// The user whose button was pressed, beside the password that the page shows to everybody.
+    listed: Option<String>,
     #[serde(default)]
     remember: Option<String>,
     #[serde(default)]
@@ -130,7 +128,12 @@ pub(crate) async fn sign_in(
         None => return_path(&form.return_to),
     };
 
-    match credentials::sign_in(&app, &session, &form.user, &form.password, device).await {
+    let (name, password) = match form.listed.as_deref().and_then(users::find) {
+        Some(user) => (&*user.name, user.password),
+        None => (&*form.user, &*form.password),
+    };
+
+    match credentials::sign_in(&app, &session, name, password, device).await {
         Ok(()) => Ok(to(return_to, Notice::SignedIn).into_response()),
         Err(Problem::Own(Kind::WrongCredentials, _)) => {
             let visitor = Visitor::of(&session).await?;

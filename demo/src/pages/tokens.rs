@@ -12,7 +12,8 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::Value;
 use session_core::adapter::Presented;
-use session_core::{SessionId, Timestamp};
+use session_core::{Client, SessionId, Timestamp};
+use session_token::FormAnswer;
 use session_tower::{Session, SessionLayer};
 use tower::ServiceExt;
 
@@ -29,6 +30,10 @@ use crate::users::USERS;
 
 /// The maximum size of a response that the page shows.
 const MAX_RESPONSE: usize = 64 << 10;
+/// The request that exchanges a refresh token.
+const REFRESH: &str = "POST /api/token/refresh";
+/// The `User-Agent` of the simulated phone.
+const USER_AGENT: &[u8] = b"TeaShelf/1.0 (iPhone)";
 
 /// The state of the phone, and the action to take.
 #[derive(Debug, Default, Deserialize)]
@@ -75,12 +80,10 @@ pub(crate) async fn submit(
         Action::Ask => Some(call_me(&app, &phone.access_token).await?),
         Action::Refresh => {
             let token = phone.refresh_token.clone();
-            Some(refresh(&app, &mut phone, &token).await)
+            let answer = refresh(&app, &mut phone, &token).await;
+            Some(exchange_card(REFRESH, answer.status, &answer.body))
         }
-        Action::Reuse => {
-            let token = phone.used_token.clone();
-            Some(refresh(&app, &mut phone, &token).await)
-        }
+        Action::Reuse => Some(reuse(&app, &mut phone).await),
         Action::WebView => Some(web_view::link(&app, &phone.refresh_token).await?),
         Action::SignOut => Some(revoke(&app, &mut phone).await),
         Action::Nothing => None,
@@ -91,7 +94,8 @@ pub(crate) async fn submit(
 /// Signs the phone in as Alice, whose password is public.
 async fn sign_in(app: &App, page: &Session) -> Result<Phone, Problem> {
     let [user, ..] = &USERS;
-    let session = page.sessions().open(Presented::nothing());
+    let client = Client::new(page.sessions().client().address, Some(USER_AGENT));
+    let session = app.sessions().for_client(client).open(Presented::nothing());
     credentials::sign_in(app, &session, &user.name, user.password, Device::Phone).await?;
     let issued = app.tokens().issue(&session).await.map_err(token::problem)?;
     Ok(Phone {
@@ -119,7 +123,7 @@ async fn call_me(app: &App, access_token: &str) -> Result<Markup, Problem> {
     Ok(exchange_card("GET /api/me", status.as_u16(), &body))
 }
 
-async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Markup {
+async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> FormAnswer {
     // Tokens contain only characters that need no escaping in a form.
     let form = format!("grant_type=refresh_token&refresh_token={refresh_token}");
     let answer = app.tokens().answer_refresh(form.as_bytes()).await;
@@ -128,7 +132,34 @@ async fn refresh(app: &App, phone: &mut Phone, refresh_token: &str) -> Markup {
         phone.access_token = granted.access_token;
         phone.refresh_token = granted.refresh_token;
     }
-    exchange_card("POST /api/token/refresh", answer.status, &answer.body)
+    answer
+}
+
+/// Sends the previous refresh token again, and explains the response.
+async fn reuse(app: &App, phone: &mut Phone) -> Markup {
+    let token = phone.used_token.clone();
+    let answer = refresh(app, phone, &token).await;
+
+    let explanation = match answer.status {
+        200 if app.config().forgive_lost_answers => Some(
+            "Accepted, because the first response may have been lost. With --forgive-lost-answers, \
+             a used token counts as stolen only once its successor has been used, too.",
+        ),
+        200 => Some(
+            "Accepted, because the first response may have been lost: for a short window after its \
+             first use, 30 s by default, a token gets the same successor again. Wait until that is \
+             over and press again: the token then counts as stolen, and the session ends.",
+        ),
+        400 => Some(
+            "Refused. After its window, a used token counts as stolen. The session has ended, for \
+             the thief and the phone alike.",
+        ),
+        _ => None,
+    };
+    html! {
+        @if let Some(explanation) = explanation { p.notice #reuse role="status" { (explanation) } }
+        (exchange_card(REFRESH, answer.status, &answer.body))
+    }
 }
 
 #[derive(Deserialize)]

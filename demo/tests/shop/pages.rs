@@ -164,6 +164,36 @@ async fn each_device_is_recognised_in_the_list() {
     let devices = page(&client, "/devices").await;
     assert_eq!(devices.matches(">phone</span>").count(), 1, "{devices}");
     assert_eq!(devices.matches("from 127.0.0.1,").count(), 2, "{devices}");
+    assert_eq!(
+        devices.matches("on iPhone</strong>").count(),
+        1,
+        "{devices}"
+    );
+
+    // This device comes first, whether the others are older or newer.
+    client.submit("/tokens", "do=sign-in").await;
+    let devices = page(&client, "/devices").await;
+    assert!(
+        devices.find(">this device<") < devices.find(">phone<"),
+        "{devices}"
+    );
+}
+
+#[tokio::test]
+async fn a_notice_is_not_listed_among_the_entries() {
+    let server = Server::lab();
+    let client = server.client();
+    let request = client.form("/sign-in", "user=alice&password=wonderland");
+    let request = request.header("sec-fetch-dest", "document");
+    request.header("accept", "text/html").send().await.unwrap();
+    assert!(
+        client.session().await["entries"]
+            .to_string()
+            .contains("flashes:")
+    );
+
+    let devices = page(&client, "/devices").await;
+    assert!(!devices.contains("flashes:"), "{devices}");
 }
 
 #[tokio::test]

@@ -116,6 +116,22 @@ async fn the_checkout_asks_only_for_the_password_and_then_resumes() {
     chromium.close().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_button_of_a_listed_user_obeys_remember_me() {
+    let server = Server::start(Config::default()).await;
+    let chromium = Chromium::start().await;
+    for is_remembered in [false, true] {
+        let tab = chromium.visit(&format!("{}/sign-in", server.base)).await;
+        if is_remembered {
+            tab.click("input[name=remember]").await;
+        }
+        tab.submit("button[aria-label='Sign in as bob']").await;
+        is_signed_in(&tab, "bob").await;
+        assert_eq!(tab.cookies(&server.base).await[0].session, !is_remembered);
+    }
+    chromium.close().await;
+}
+
 /// A name on the local network is no trustworthy origin: browsers drop `Secure` cookies there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
@@ -177,6 +193,11 @@ async fn one_device_signs_out_the_other_which_is_notified_at_once() {
 
     // Without a reload.
     phone.says("The session has ended").await;
+    let panel = phone.text_of("aside").await;
+    assert!(
+        !panel.contains("Expires") && !panel.contains("alice"),
+        "{panel}"
+    );
     phone.picture("notified.png").await;
     phone.reload().await;
     phone.shows("document.querySelector('#who') === null").await;
@@ -322,6 +343,7 @@ async fn a_reused_refresh_token_ends_the_session_of_the_simulated_phone() {
 
         press("reuse").await;
         assert_eq!(status().await, reused);
+        assert!(tab.text_of("#reuse").await.contains("window"));
         assert_eq!(number().await, "1");
         press("ask").await;
         assert_eq!(status().await, asked);
