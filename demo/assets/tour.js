@@ -1,63 +1,153 @@
-// The tour as data. `{here}` stands for the server that has your sticky session, such as "server B"; `run` names
-// an action of lab.js.
-export const STEPS = [
-  {
-    title: "The web forgets you",
-    text: "To a web server, every request comes from an anonymous visitor. Ask twice who you are.",
-    button: "Ask twice",
-    run: "askTwice",
-  },
-  {
-    title: "A cookie and a session",
-    text:
-      "Sign in, and the server gives your browser a cookie: a note to show with every request. On it are only a number " +
-      "and a secret. What the server knows about you, it keeps under that number: that is your session.",
-    button: "Sign in as alice",
-    run: "signIn",
-  },
-  {
-    title: "Three servers: which one knows you?",
-    text:
-      "A load balancer spreads your requests over three servers. With a sticky session only one knows you, so it always " +
-      "sends you there: the cookie “node” says where. With clustering all know you. With a storage none does: they ask it.",
-    button: "Visit five times",
-    run: "visitFiveTimes",
-  },
-  {
-    title: "Kill the server that knows you",
-    text: "Your sticky session is on {here} and nowhere else. Kill it, and see who still knows you.",
-    button: "Kill {here}",
-    run: "killHere",
-  },
-  {
-    title: "A token",
-    text:
-      "A token says by itself who you are, and it is signed, so that nobody can change it. A server that checks it " +
-      "needs to keep nothing and ask nobody. But it is longer than a cookie, and everybody can read it.",
-    button: "Get a token",
-    run: "getToken",
-    table: "who",
-  },
-  {
-    title: "What a token cannot do",
-    text:
-      "It cannot be revoked: whoever has a copy is you until it expires, even after you have signed out. Unless it " +
-      "names your session, and the server checks whether that has ended. Try it: play the thief.",
-    button: "Steal a copy, then sign out",
-    run: "steal",
-    table: "who",
-  },
-];
+// The frame of the tour: going from step to step, pressing buttons, and saying what they did.
+import { $, $$, capital, element, list, put } from "./lab/dom.js";
+import { act } from "./lab/requests.js";
+import { down, nameOf, onSnapshot, update } from "./lab/state.js";
 
-// The card after the last step, for who is signed in and for who is not, and the words that the tour explained.
-const text = "Break what you like, visit the servers, and see who still knows you. The words that you have met:";
-export const SIGNED_IN = { title: "You are signed in as alice", text, button: "Visit" };
-export const SIGNED_OUT = { title: "You are signed out", text, button: "Visit" };
-export const WORDS = [
-  ["Cookie", "a note that a server gives your browser, which shows it with every request"],
-  ["Session", "what the server keeps about you; the cookie only says which one is yours"],
-  ["Token", "a signed note that says itself who you are; it is valid until it expires"],
-  ["Sticky session", "one server has your session, and you are always sent there; it is lost with that server"],
-  ["Session clustering", "the servers copy every session to each other; only all of them together can lose it"],
-  ["Session storage", "the servers ask one storage; without it they know nobody, until it is back"],
-];
+/** @typedef {[fact: string, moral?: string]} Result what was measured, and what that teaches */
+
+const STEPS = $$(".step");
+/** The step in which things are killed. */
+const COSTS = $("#costs");
+
+let current = STEPS[0];
+
+/** @returns {boolean} whether a button's work is under way */
+export const isBusy = () => document.body.classList.contains("busy");
+
+/**
+ * Shows a result in a step, in place of the last one.
+ * @param {HTMLElement} step
+ * @param {Result} result
+ * @param {"done" | "waiting" | "failed"} kind
+ */
+export function say(step, [fact, moral = ""], kind = "done") {
+  $(".said", step).dataset.kind = fact ? kind : "";
+  put($(".fact", step), fact);
+  put($(".moral", step), moral);
+}
+
+/**
+ * @param {Error} error
+ * @returns {Result}
+ */
+export function failure(error) {
+  // This is how `fetch` reports that nobody listens.
+  return [error instanceof TypeError ? "The lab is not responding." : error.message];
+}
+
+/**
+ * Makes a button do its work. Presses meanwhile, of any button, are dropped.
+ * @param {HTMLElement} button
+ * @param {() => Promise<Result>} work
+ */
+export function onPress(button, work) {
+  button.addEventListener("click", (event) => {
+    // The second click of a double click would undo or repeat quick work.
+    if (event.detail > 1 || button.ariaDisabled === "true") return;
+    run(button, work);
+  });
+}
+
+/**
+ * @param {HTMLElement} button
+ * @param {() => Promise<Result>} work
+ */
+async function run(button, work) {
+  if (isBusy()) return;
+  const step = current;
+  document.body.classList.add("busy");
+  button.ariaBusy = "true";
+  say(step, [""]);
+
+  // On a phone, the picture is below the button.
+  if (button.closest(".actions") && matchMedia("(max-width: 72rem)").matches) {
+    button.closest(".actions").scrollIntoView();
+  }
+
+  try {
+    const result = await work();
+    await update();
+    say(step, result);
+    button.classList.add("done");
+  } catch (error) {
+    say(step, failure(error), "failed");
+    $(".said", step).scrollIntoView({ block: "nearest" });
+  } finally {
+    document.body.classList.remove("busy");
+    button.ariaBusy = null;
+  }
+}
+
+/** @returns {Promise<Result>} */
+async function startAll() {
+  await act("start-all");
+  return [""];
+}
+
+/** Names what is not running, except in the step whose pictures show it. */
+function showDown() {
+  const names = down().map(nameOf);
+  $("#down").hidden = names.length === 0 || current === COSTS;
+  put($("#down span"), capital(`${list(names)} ${names.length > 1 ? "are" : "is"} not running.`));
+}
+
+/** Shows the step that the address names. */
+function go() {
+  const named = location.hash === "#you" ? COSTS : STEPS[Number(location.hash.slice(1)) - 1];
+  current = named ?? STEPS[0];
+
+  STEPS.forEach((step, at) => {
+    step.hidden = step !== current;
+    $("#steps").children[at].ariaCurrent = step === current ? "step" : null;
+  });
+  document.title = `${$("h2", current).textContent} · Session lab`;
+  showDown();
+}
+
+/**
+ * @param {number} at the index of a step
+ * @param {string} text
+ * @param {string} className
+ * @returns {HTMLElement}
+ */
+const link = (at, text, className) => Object.assign(element("a", text, className), { href: `#${at + 1}` });
+
+/**
+ * Gives a step its number, a place for results, and links to its neighbours.
+ * @param {HTMLElement} step
+ * @param {number} at
+ */
+function frame(step, at) {
+  const title = $("h2", step);
+  title.tabIndex = -1;
+  title.before(element("p", `Step ${at + 1} of ${STEPS.length}`, "eyebrow"));
+
+  const said = Object.assign(element("div", "", "said"), { role: "status" });
+  said.append(element("p", "", "fact"), element("p", "", "moral"));
+
+  const pager = element("div", "", "pager");
+  if (at > 0) pager.append(link(at - 1, "Back", "back"));
+  if (at + 1 < STEPS.length) pager.append(link(at + 1, "Next", "button quiet next"));
+  step.append(said, pager);
+
+  const entry = Object.assign(link(at, "", ""), { title: title.textContent });
+  entry.append(element("b", String(at + 1)), element("span", ` ${step.dataset.name}`));
+  $("#steps").append(entry);
+}
+
+export function build() {
+  STEPS.forEach(frame);
+  go();
+  addEventListener("hashchange", () => {
+    const hasLeftCosts = current === COSTS;
+    go();
+    scrollTo(0, 0);
+    $("h2", current).focus({ preventScroll: true });
+
+    // The other steps need what the reader has killed.
+    if (hasLeftCosts && current !== COSTS && down().length > 0) run($("#start-all"), startAll);
+  });
+
+  onPress($("#start-all"), startAll);
+  onSnapshot(showDown);
+}

@@ -19,6 +19,7 @@ use crate::live::Live;
 use crate::problem::Problem;
 use crate::provider::Provider;
 use crate::stores::{CacheUsage, Move};
+use crate::tokens::Issuers;
 use crate::users::UserTable;
 use crate::{recorder, stores, tokens};
 
@@ -36,7 +37,7 @@ pub struct App(Arc<Inner>);
 struct Inner {
     config: Config,
     sessions: Sessions,
-    tokens: Tokens,
+    tokens: Issuers,
     provider: Provider,
     cookie: SessionCookie,
     sticky: Option<Sticky>,
@@ -131,7 +132,11 @@ impl App {
     }
 
     pub(crate) fn tokens(&self) -> &Tokens {
-        &self.0.tokens
+        &self.0.tokens.usual
+    }
+
+    pub(crate) fn brief_tokens(&self) -> &Tokens {
+        &self.0.tokens.brief
     }
 
     pub(crate) fn provider(&self) -> &Provider {

@@ -1,9 +1,14 @@
-//! A store that fails on demand: for the lab, in front of the real store.
+//! A store that fails on demand, and counts its calls: for the lab, in front of the real store.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use axum::extract::Request;
+use axum::http::HeaderName;
+use axum::middleware::Next;
+use axum::response::Response;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use session_core::SystemClock;
@@ -15,6 +20,24 @@ use session_core::store::{
 
 /// The maximum time for which a call hangs. Real stores have a timeout, too.
 const MAX_HANG: Duration = Duration::from_secs(2);
+/// The header with the number of store calls that a response waited for.
+const STORE_CALLS: HeaderName = HeaderName::from_static("lab-store-calls");
+
+tokio::task_local! {
+    /// The number of store calls of the current request.
+    static CALLS: Cell<u32>;
+}
+
+/// Tells the client how many calls to the store its response waited for.
+pub(crate) async fn count_calls(request: Request, next: Next) -> Response {
+    let counted = async {
+        let mut response = next.run(request).await;
+        let calls = CALLS.with(Cell::get);
+        response.headers_mut().insert(STORE_CALLS, calls.into());
+        response
+    };
+    CALLS.scope(Cell::new(0), counted).await
+}
 
 /// The ways in which a store can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -65,6 +88,9 @@ impl FaultStore {
         &self,
         call: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
+        // Work in the background belongs to no request.
+        let _ = CALLS.try_with(|calls| calls.set(calls.get().saturating_add(1)));
+
         let failure =
             |kind| StoreError::new(self.inner.facts().name, kind).because("a fault of the lab");
         match self.faults.now() {

@@ -10,7 +10,7 @@ use session_tower::{SameOrigin, SessionLayer};
 use tokio::net::TcpListener;
 
 use crate::app::App;
-use crate::{api, assets, connections, error_page, guards, pages, panel_events, status};
+use crate::{api, assets, connections, error_page, fault, guards, pages, panel_events, status};
 
 /// The maximum size of a form. JSON bodies have limits of their own.
 const MAX_FORM: usize = 64 << 10;
@@ -79,13 +79,17 @@ fn router(app: App) -> Router {
         .layer(from_fn(error_page::as_page));
 
     // Probes and assets need no session, so they stay outside the session layer.
-    Router::new()
+    let mut router = Router::new()
         .route("/livez", get(session_tower::livez))
         .route("/healthz", get(status::healthz))
         .route("/metrics", get(status::metrics))
         .merge(assets::routes(&assets::SHOP))
         .merge(api::token::routes().layer(without_csrf_check))
-        .merge(with_session)
+        .merge(with_session);
+    if app.config().lab {
+        router = router.layer(from_fn(fault::count_calls));
+    }
+    router
         .layer(DefaultBodyLimit::max(MAX_FORM))
         .layer(from_fn(api::provoke::lose))
         .layer(from_fn(guards::timeout))

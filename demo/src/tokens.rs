@@ -3,10 +3,11 @@
 use std::error::Error;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use session_core::store::{Shard, redact_pem};
 use session_core::{SessionId, Sessions};
-use session_token::{Secret, SigningKey, Tokens};
+use session_token::{Secret, SigningKey, Tokens, TokensBuilder};
 
 use crate::config::Config;
 
@@ -16,10 +17,21 @@ const ISSUER: &str = "https://tea.example";
 /// The session entry that access tokens carry as a claim.
 const CLAIM: &str = "role";
 
+/// The lifetime of the access tokens that the lab's reader watches expire.
+const BRIEF_LIFE: Duration = Duration::from_secs(10);
+
+/// The issuers of tokens. They have the same keys, so each accepts the other's tokens.
+#[derive(Debug)]
+pub(crate) struct Issuers {
+    pub(crate) usual: Tokens,
+    /// For the lab: an access token lasts seconds, and a refresh token works exactly once.
+    pub(crate) brief: Tokens,
+}
+
 pub(crate) fn open(
     config: &Config,
     sessions: &Sessions,
-) -> Result<Tokens, Box<dyn Error + Send + Sync>> {
+) -> Result<Issuers, Box<dyn Error + Send + Sync>> {
     let secret = match &config.token_secret {
         Some(text) => text.clone(),
         None => {
@@ -30,17 +42,31 @@ pub(crate) fn open(
             random_secret()
         }
     };
-    let secret = Secret::parse(&secret).map_err(|error| format!("--token-secret: {error}"))?;
-    let mut tokens = Tokens::builder(sessions.clone(), ISSUER, secret)
-        .claim(CLAIM)
-        .client(&config.token_client)
-        .life(config.token_life);
+
+    let mut usual = with_keys(config, sessions, &secret)?.life(config.token_life);
     if let Some(window) = config.token_window {
-        tokens = tokens.window(window);
+        usual = usual.window(window);
     }
     if config.forgive_lost_answers {
-        tokens = tokens.forgive_lost_answers();
+        usual = usual.forgive_lost_answers();
     }
+
+    let brief = with_keys(config, sessions, &secret)?
+        .life(BRIEF_LIFE)
+        .window(Duration::ZERO);
+    Ok(Issuers {
+        usual: usual.build()?,
+        brief: brief.build()?,
+    })
+}
+
+/// Returns a builder with the keys and names that the flags give.
+fn with_keys(config: &Config, sessions: &Sessions, secret: &str) -> Result<TokensBuilder, String> {
+    let secret = Secret::parse(secret).map_err(|error| format!("--token-secret: {error}"))?;
+    let mut tokens = Tokens::builder(sessions.clone(), ISSUER, secret)
+        .claim(CLAIM)
+        .client(&config.token_client);
+
     if let Some(path) = &config.token_key {
         tokens = tokens.sign_with(read_key(path)?);
     }
@@ -51,7 +77,7 @@ pub(crate) fn open(
         let other = Secret::parse(text).map_err(|error| format!("--token-accept: {error}"))?;
         tokens = tokens.accept(other);
     }
-    Ok(tokens.build()?)
+    Ok(tokens)
 }
 
 fn read_key(path: &Path) -> Result<SigningKey, String> {

@@ -2,6 +2,7 @@
 
 mod devices;
 mod entries;
+mod phone;
 pub(crate) mod provoke;
 mod session;
 mod sign_in;

@@ -12,10 +12,12 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use serde::{Deserialize, Serialize};
-use session_core::{SignIn, Timestamp};
+use session_core::store::SharedStore;
+use session_core::{SessionId, SignIn, Timestamp};
 use session_tower::Session;
 use session_tower::tokens::Stateless;
 
+use super::phone;
 use super::session::SessionView;
 use crate::app::App;
 use crate::body::Json;
@@ -43,6 +45,8 @@ pub(crate) fn routes() -> Router<App> {
         .route("/sign-in", post(sign_in_anyone))
         .route("/kept", get(kept))
         .route("/token", get(token))
+        .route("/phone", post(phone::sign_in))
+        .route("/refresh", post(phone::refresh))
         .route_layer(from_fn(refuse_host_names))
 }
 
@@ -111,28 +115,35 @@ async fn sign_in_anyone(
 /// A session that the store keeps.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Stored {
+    pub(crate) id: SessionId,
     pub(crate) subject: Option<String>,
     /// The size of its record.
     pub(crate) bytes: usize,
 }
 
-/// Lists the sessions that the store keeps.
+impl Stored {
+    /// Lists the sessions that a store keeps.
+    pub(crate) async fn all(store: &SharedStore) -> Result<Vec<Self>, Problem> {
+        let scan = store
+            .abilities()
+            .scan
+            .ok_or_else(|| Problem::new(Kind::NotFound, "the store has no list"))?;
+        let sessions = scan
+            .scan(None, MAX_LISTED)
+            .await
+            .map_err(|error| Problem::from(&error))?;
+
+        let stored = sessions.iter().map(|(id, record)| Self {
+            id: *id,
+            subject: record.subject().map(str::to_owned),
+            bytes: record.as_bytes().len(),
+        });
+        Ok(stored.collect())
+    }
+}
+
 async fn kept(State(app): State<App>) -> Result<axum::Json<Vec<Stored>>, Problem> {
-    let scan = app
-        .sessions()
-        .store()
-        .abilities()
-        .scan
-        .ok_or_else(|| Problem::new(Kind::NotFound, "the store has no list"))?;
-    let sessions = scan
-        .scan(None, MAX_LISTED)
-        .await
-        .map_err(|error| Problem::from(&error))?;
-    let stored = sessions.iter().map(|(_, record)| Stored {
-        subject: record.subject().map(str::to_owned),
-        bytes: record.as_bytes().len(),
-    });
-    Ok(axum::Json(stored.collect()))
+    Ok(axum::Json(Stored::all(app.sessions().store()).await?))
 }
 
 /// Describes an access token, checking only its signature.

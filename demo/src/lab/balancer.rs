@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use axum::body::Bytes;
-use axum::http::{Method, Request, Response, StatusCode};
+use axum::http::{HeaderName, Method, Request, Response, StatusCode};
 use parking_lot::Mutex;
 
 use super::http::{Http, Jar, SendError, timed};
@@ -18,10 +18,11 @@ use super::strategy::{ByStrategy, Strategy};
 const RECENT: usize = 100;
 /// The cookie that names the server of a client's session.
 pub(super) const NODE: &str = "node";
+/// The header by which the page names a server, as long as its lesson has only one.
+const TO: HeaderName = HeaderName::from_static("lab-to");
 
-/// A round-robin counter for each way. The page and the visitors have their own: if they
-/// shared one count, the visitors could take all turns in between, and one server would answer the
-/// page each time.
+/// A round-robin counter for each way. The page and each visitor have their own: with a shared
+/// count, the others could take all turns in between, and a client would always meet one server.
 pub(super) type RoundRobin = ByStrategy<AtomicUsize>;
 
 /// A balancer that sends each client to the server that its cookie `node` names, and clients
@@ -108,8 +109,9 @@ impl Balancer {
     ) -> Vec<(&'static str, SocketAddr)> {
         let mut servers = self.statuses.up(strategy);
         let jar = Jar::sent(request.headers());
-        let node = jar.0.get(NODE);
-        let named = node.and_then(|node| servers.iter().position(|(name, _)| name == node));
+        let to = request.headers().get(TO).and_then(|to| to.to_str().ok());
+        let node = to.or_else(|| jar.0.get(NODE).map(String::as_str));
+        let named = node.and_then(|node| servers.iter().position(|(name, _)| *name == node));
         let first = named.unwrap_or_else(|| {
             let turn = round_robin.get(strategy).fetch_add(1, Ordering::Relaxed);
             turn.checked_rem(servers.len()).unwrap_or_default()

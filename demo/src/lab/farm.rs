@@ -11,9 +11,8 @@ use super::http::Http;
 use super::machines::Machines;
 use super::page_user::PageUser;
 use super::status::Statuses;
-use super::storage::Storage;
-use super::strategy::Strategy;
-use super::visitors::{COUNT, Visitors};
+use super::storage::{Storage, StorageView};
+use super::visitors::Visitors;
 
 /// The time that an action waits for the one before it.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,8 +30,7 @@ pub(super) struct Farm {
     pub(super) visitors: Visitors,
     pub(super) you: PageUser,
     pub(super) your_round_robin: RoundRobin,
-    /// The name of the storage, and the reason why it cannot be killed.
-    pub(super) storage: (String, Option<&'static str>),
+    pub(super) storage: Arc<StorageView>,
     /// The latest state, for all open pages.
     pub(super) snapshots: watch::Sender<Arc<str>>,
     machines: Mutex<Machines>,
@@ -46,7 +44,7 @@ impl Farm {
             visitors: Visitors::new(Arc::clone(&balancer)),
             you: PageUser::default(),
             your_round_robin: RoundRobin::default(),
-            storage: (storage.name.clone(), storage.note),
+            storage: Arc::clone(&storage.view),
             machines: Mutex::new(Machines::new(storage, Arc::clone(&statuses), http.clone())),
             snapshots: watch::Sender::new("".into()),
             http,
@@ -75,12 +73,11 @@ impl Farm {
         let all_sign_in = async {
             loop {
                 self.visitors.visit(Duration::ZERO).await;
-                self.visitors.sign_in().await;
-                let mut ways = Strategy::ALL.into_iter();
-                if ways.all(|strategy| self.visitors.signed_in(strategy) == COUNT) {
-                    return;
+                if self.visitors.sign_in().await {
+                    break;
                 }
             }
+            self.visitors.visit(Duration::ZERO).await;
         };
         let signed_in = timeout(SIGN_IN_TIMEOUT, all_sign_in).await;
         signed_in.map_err(|_| "Some visitors cannot sign in.".to_owned())

@@ -119,10 +119,15 @@ pub(super) async fn timed<T>(future: impl Future<Output = T>) -> (T, Duration) {
 pub(super) struct Jar(pub(super) BTreeMap<String, String>);
 
 impl Jar {
-    /// Reads the cookies that a request sends.
+    /// Reads the cookies that a request sends. Of several with one name, the first counts: a
+    /// browser begins with the longest path, and other programs on this host set theirs for `/`.
     pub(super) fn sent(headers: &HeaderMap) -> Self {
         let cookies = texts(headers, COOKIE).flat_map(Cookie::split_parse);
-        Self(cookies.flatten().map(|cookie| pair(&cookie)).collect())
+        let mut jar = Self::default();
+        for (name, value) in cookies.flatten().map(|cookie| pair(&cookie)) {
+            jar.0.entry(name).or_insert(value);
+        }
+        jar
     }
 
     /// Reads the cookies that a response sets. Those that it removes are empty.
@@ -151,7 +156,8 @@ fn pair(cookie: &Cookie<'_>) -> (String, String) {
     (cookie.name().to_owned(), cookie.value().to_owned())
 }
 
-fn texts(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+/// Returns the values of a header that are text.
+pub(super) fn texts(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     let values = headers.get_all(name).into_iter();
     values.filter_map(|value| value.to_str().ok())
 }

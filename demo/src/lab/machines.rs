@@ -85,16 +85,20 @@ impl Machines {
         let settings = Settings {
             name: name.to_owned(),
             seeds: self.seeds(),
-            storage: self.storage.url.clone(),
+            storage: self.storage.view.url.clone(),
             token_secret: self.token_secret.clone(),
         };
         let process = Process::start(name, &settings, Arc::clone(&self.statuses)).await?;
         self.servers.insert(name, process);
-        if timeout(READY_TIMEOUT, self.is_ready(name)).await.is_err() {
+
+        let failure = tokio::select! {
+            () = self.is_ready(name) => None,
+            () = self.has_ended(name) => Some("ended before it was ready"),
+            () = sleep(READY_TIMEOUT) => Some("did not become ready in time"),
+        };
+        if let Some(failure) = failure {
             self.kill(name).await;
-            return Err(format!(
-                "Server {name} did not become ready. Its errors are in the terminal."
-            ));
+            return Err(format!("Server {name} {failure}."));
         }
         self.statuses
             .with(name, |server| server.status = Status::Up);
@@ -120,6 +124,13 @@ impl Machines {
             while !(self.is_linked(name, other).await && self.is_linked(other, name).await) {
                 sleep(POLL_INTERVAL).await;
             }
+        }
+    }
+
+    /// Resolves when the server's process has ended.
+    async fn has_ended(&self, name: &'static str) {
+        while self.statuses.with(name, |server| server.status) != Status::Killed {
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -162,7 +173,7 @@ impl Machines {
         self.kill(name).await;
     }
 
-    /// Starts the storage, if it is not running, and waits until all servers reach it.
+    /// Starts the storage, if it is not running, and waits until the lab and all servers reach it.
     ///
     /// # Errors
     ///
@@ -171,13 +182,25 @@ impl Machines {
         if self.statuses.storage() == Status::Up {
             return Ok(());
         }
+
+        // Only a program that the lab starts itself is worth waiting for.
+        if self.storage.view.note.is_some() {
+            let opened = self.storage.view.open().await;
+            opened.map_err(|why| format!("cannot open the storage: {why}"))?;
+        }
         self.storage.start()?;
         self.statuses.set_storage(Status::Starting);
-        let up = self.statuses.up(Strategy::Cluster).into_iter();
-        let reached = join_all(up.map(|(name, _)| self.until_healthy(name, Strategy::Storage)));
+
+        let reached = async {
+            while self.storage.view.sessions().await.is_none() {
+                sleep(POLL_INTERVAL).await;
+            }
+            let up = self.statuses.up(Strategy::Cluster).into_iter();
+            join_all(up.map(|(name, _)| self.until_healthy(name, Strategy::Storage))).await;
+        };
         if timeout(READY_TIMEOUT, reached).await.is_err() {
             self.kill_storage().await;
-            return Err("The servers cannot reach the storage.".to_owned());
+            return Err("The storage does not respond.".to_owned());
         }
         self.statuses.set_storage(Status::Up);
         Ok(())

@@ -29,6 +29,56 @@ struct Row {
     signed_in: ByStrategy<u32>,
 }
 
+/// A failure that the lab can cause.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Failure {
+    /// This server is killed.
+    Server(&'static str),
+    /// All servers are restarted, one by one.
+    Restart,
+    /// All servers are killed at once, and started.
+    AllServers,
+    /// The storage is killed.
+    Storage,
+}
+
+impl Failure {
+    /// Causes the failure, and counts the visitors who are still signed in.
+    ///
+    /// # Errors
+    ///
+    /// A message that says what cannot be killed, or did not start again.
+    pub(super) async fn measure(
+        self,
+        farm: &Farm,
+        machines: &mut Machines,
+    ) -> Result<ByStrategy<u32>, String> {
+        // To know what will be lost.
+        farm.poll_servers().await;
+
+        match self {
+            Self::Server(name) => machines.kill(name).await,
+            Self::Restart => {
+                for name in NAMES {
+                    machines.stop(name).await;
+                    machines.start(name).await?;
+                }
+            }
+            Self::AllServers => {
+                for name in NAMES {
+                    machines.kill(name).await;
+                }
+                machines.start_all().await?;
+            }
+            Self::Storage => match farm.storage.note {
+                Some(reason) => return Err(reason.to_owned()),
+                None => machines.kill_storage().await,
+            },
+        }
+        Ok(farm.visitors.visit(ROUND).await)
+    }
+}
+
 /// Causes each failure in turn, and counts the visitors who are still signed in.
 ///
 /// # Errors
@@ -37,43 +87,35 @@ struct Row {
 pub(super) async fn measure(farm: &Farm, machines: &mut Machines) -> Result<Report, String> {
     let mut report = Report::default();
 
-    farm.restore(machines).await?;
-    machines.kill("b").await;
-    report.count("one server killed", farm).await;
-
-    farm.restore(machines).await?;
-    for name in NAMES {
-        machines.stop(name).await;
-        machines.start(name).await?;
-    }
-    report
-        .count("all servers restarted, one by one", farm)
-        .await;
-
-    farm.restore(machines).await?;
-    for name in NAMES {
-        machines.kill(name).await;
-    }
-    machines.start_all().await?;
-    report
-        .count("all servers killed at once, and started", farm)
-        .await;
-
-    if farm.storage.1.is_none() {
+    for (name, failure) in [
+        ("one server killed", Failure::Server("b")),
+        ("all servers restarted, one by one", Failure::Restart),
+        (
+            "all servers killed at once, and started",
+            Failure::AllServers,
+        ),
+    ] {
         farm.restore(machines).await?;
-        machines.kill_storage().await;
-        report.count("the storage killed", farm).await;
-        machines.start_storage().await?;
-        report.count("the storage started again", farm).await;
+        report.add(name, failure.measure(farm, machines).await?);
     }
+
+    if farm.storage.note.is_none() {
+        farm.restore(machines).await?;
+        let signed_in = Failure::Storage.measure(farm, machines).await?;
+        report.add("the storage killed", signed_in);
+
+        machines.start_storage().await?;
+        let signed_in = farm.visitors.visit(ROUND).await;
+        report.add("the storage started again", signed_in);
+    }
+
     farm.restore(machines).await?;
     report.write();
     Ok(report)
 }
 
 impl Report {
-    async fn count(&mut self, name: &'static str, farm: &Farm) {
-        let signed_in = farm.visitors.visit(ROUND).await;
+    fn add(&mut self, name: &'static str, signed_in: ByStrategy<u32>) {
         self.rows.push(Row { name, signed_in });
     }
 
@@ -82,7 +124,8 @@ impl Report {
             "| signed in, of {COUNT} | sticky session | session clustering | session storage |\n|---|---|---|---|\n"
         );
         for Row { name, signed_in } in &self.rows {
-            let [sticky, cluster, storage] = Strategy::ALL.map(|strategy| signed_in.get(strategy));
+            let [sticky, cluster, storage] =
+                Strategy::CURES.map(|strategy| signed_in.get(strategy));
             // Writing to a `String` cannot fail.
             let _ = writeln!(text, "| {name} | {sticky} | {cluster} | {storage} |");
         }

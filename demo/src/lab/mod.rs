@@ -1,10 +1,11 @@
-//! The lab: three servers on this machine that keep sessions in three ways, and a page on which
-//! people kill them and see who is still signed in.
+//! The lab: three servers on this machine, and a page that explains sessions and tokens with them.
+//! The page's text is in `assets/lab.html`, and `assets/lab.js` names the script of each step.
 
 mod balancer;
 mod farm;
 mod http;
 mod machines;
+mod manual;
 mod measure;
 mod page;
 mod page_user;
@@ -36,8 +37,8 @@ pub use self::server::run_lab_server;
 /// The port of the page, if it is free.
 const PORT: u16 = 3000;
 
-/// Starts three servers and 30 visitors on this machine, and a page on which to kill the servers
-/// and see who is still signed in.
+/// Starts three servers and 30 visitors on this machine, and a page that explains cookies, sessions
+/// and tokens with them.
 #[derive(Clone, Debug, Args)]
 pub struct Lab {
     /// The address and port of the page. Defaults to 127.0.0.1:3000, or to a free port if that one

@@ -13,18 +13,30 @@ use axum::{Json, Router};
 use session_http::{OriginVerdict, RequestHead, SameOrigin};
 
 use super::farm::Farm;
-use super::measure::{Report, measure};
-use super::proxy;
+use super::measure::{Failure, Report, measure};
 use super::status::NAMES;
+use super::strategy::ByStrategy;
+use super::{manual, proxy};
 use crate::assets::{self, Asset, ICON, STYLE, asset};
 use crate::guards;
 
 const PAGE: Asset = asset!("lab.html", "text/html; charset=utf-8");
-const ASSETS: [Asset; 5] = [
+const ASSETS: [Asset; 16] = [
     STYLE,
     asset!("lab.css", "text/css; charset=utf-8"),
+    asset!("lab/network.css", "text/css; charset=utf-8"),
+    asset!("lab/steps.css", "text/css; charset=utf-8"),
     asset!("lab.js", "text/javascript; charset=utf-8"),
     asset!("tour.js", "text/javascript; charset=utf-8"),
+    asset!("lab/basics.js", "text/javascript; charset=utf-8"),
+    asset!("lab/comparison.js", "text/javascript; charset=utf-8"),
+    asset!("lab/cures.js", "text/javascript; charset=utf-8"),
+    asset!("lab/dom.js", "text/javascript; charset=utf-8"),
+    asset!("lab/jwt.js", "text/javascript; charset=utf-8"),
+    asset!("lab/network.js", "text/javascript; charset=utf-8"),
+    asset!("lab/refresh.js", "text/javascript; charset=utf-8"),
+    asset!("lab/requests.js", "text/javascript; charset=utf-8"),
+    asset!("lab/state.js", "text/javascript; charset=utf-8"),
     ICON,
 ];
 
@@ -57,9 +69,11 @@ pub(super) fn routes(farm: &Arc<Farm>, address: SocketAddr) -> Router {
         .route("/start-all", post(start_all))
         .route("/steal", post(steal))
         .route("/measure", post(measure_all))
+        .route("/measure/{failure}", post(measure_one))
         .with_state(Arc::clone(farm));
     assets::routes(&ASSETS)
         .route("/", get(|| PAGE.serve()))
+        .route("/manual/{*page}", get(manual::page))
         .nest("/lab", actions)
         .merge(proxy::routes(farm))
         .layer(from_fn_with_state(address, own_requests_only))
@@ -133,7 +147,7 @@ async fn start_server(State(farm): State<Arc<Farm>>, Path(name): Path<String>) -
 }
 
 async fn kill_storage(State(farm): State<Arc<Farm>>) -> Done {
-    if let Some(reason) = farm.storage.1 {
+    if let Some(reason) = farm.storage.note {
         return Err(reason.to_owned().into());
     }
     farm.machines().await?.kill_storage().await;
@@ -160,4 +174,19 @@ async fn steal(State(farm): State<Arc<Farm>>) -> StatusCode {
 async fn measure_all(State(farm): State<Arc<Farm>>) -> Result<Json<Report>, Refused> {
     let mut machines = farm.machines().await?;
     Ok(Json(measure(&farm, &mut machines).await?))
+}
+
+/// Causes one failure, and counts the visitors who are still signed in. What it kills stays down.
+async fn measure_one(
+    State(farm): State<Arc<Farm>>,
+    Path(failure): Path<String>,
+) -> Result<Json<ByStrategy<u32>>, Refused> {
+    let failure = match failure.as_str() {
+        "restart" => Failure::Restart,
+        "all" => Failure::AllServers,
+        "storage" => Failure::Storage,
+        server => Failure::Server(known(server)?),
+    };
+    let mut machines = farm.machines().await?;
+    Ok(Json(failure.measure(&farm, &mut machines).await?))
 }

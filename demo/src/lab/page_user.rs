@@ -14,7 +14,8 @@ use super::visitors::Identity;
 /// simply trusted.
 pub(super) type Place = Option<Strategy>;
 
-/// The person who uses the page, as far as the page's requests tell.
+/// The person who signed in last, as far as the page's requests tell. Each page knows its own
+/// sessions by their ids, so several browsers can use the lab at once.
 #[derive(Debug, Default)]
 pub(super) struct PageUser(Mutex<Known>);
 
@@ -65,8 +66,16 @@ impl PageUser {
         server: Option<&'static str>,
         response: &Response<Bytes>,
     ) {
-        jar.receive(response.headers());
         let mut known = self.0.lock();
+
+        // The requests of another browser say nothing about this person.
+        let is_same_browser = known.jars.get(&place).is_none_or(|last| *last == jar);
+        let signs_in = path == "/api/sign-in" && response.status().is_success();
+        if !is_same_browser && !signs_in {
+            return;
+        }
+
+        jar.receive(response.headers());
         known.jars.insert(place, jar);
         let Some(strategy) = place else { return };
         let presence = known.ways.get_mut(strategy);

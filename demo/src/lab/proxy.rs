@@ -10,7 +10,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Request, Response, StatusCo
 
 use super::balancer::NODE;
 use super::farm::Farm;
-use super::http::{Jar, MAX_BODY, timed};
+use super::http::{Jar, MAX_BODY, texts, timed};
 use super::page_user::Place;
 use super::strategy::Strategy;
 use super::trusted_cookie;
@@ -26,6 +26,10 @@ const MICROS: HeaderName = HeaderName::from_static("lab-us");
 const SENT: HeaderName = HeaderName::from_static("lab-sent");
 /// The cookies that the server set, shortened.
 const SET: HeaderName = HeaderName::from_static("lab-set");
+/// The whole `Set-Cookie` of the session, with its value shortened.
+const SET_IN_FULL: HeaderName = HeaderName::from_static("lab-set-cookie");
+/// The name of the session's cookie.
+const ID: &str = "id";
 /// The number of characters that are shown of a cookie. They belong to the id of the session, which
 /// is public.
 const SHOWN: usize = 6;
@@ -56,7 +60,7 @@ async fn proxy(
         *refused.status_mut() = StatusCode::PAYLOAD_TOO_LARGE;
         return refused;
     };
-    let own = Jar::sent(&parts.headers);
+    let own = of_the_lab(Jar::sent(&parts.headers), place);
     let (jar, is_own) = match parts.headers.remove(AS).as_ref().map(HeaderValue::as_bytes) {
         Some(b"thief") => (farm.you.stolen(place), false),
         Some(b"changed") => (changed(own), false),
@@ -81,6 +85,7 @@ async fn proxy(
     })
     .await;
     let set = Jar::set(response.headers());
+    let set_in_full = session_cookie(response.headers()).unwrap_or_default();
     // What a thief gets must not end up in the visitor's browser.
     if is_own {
         let path = request.uri().path();
@@ -94,7 +99,29 @@ async fn proxy(
     show(headers, MICROS, &took.as_micros().to_string());
     show(headers, SENT, &shortened(&jar));
     show(headers, SET, &shortened(&set));
+    show(headers, SET_IN_FULL, &set_in_full);
     response.map(Body::from)
+}
+
+/// Drops the cookies of other programs on this host, which a browser sends to every port.
+fn of_the_lab(mut jar: Jar, place: Place) -> Jar {
+    let names: &[&str] = match place {
+        None => &trusted_cookie::NAMES,
+        Some(Strategy::Sticky) => &[ID, NODE],
+        // A program without a session may name the server that it wants to ask.
+        Some(Strategy::Cluster | Strategy::Storage) if !jar.0.contains_key(ID) => &[NODE],
+        Some(_) => &[ID],
+    };
+    jar.0.retain(|name, _| names.contains(&name.as_str()));
+    jar
+}
+
+/// Returns the `Set-Cookie` of the session without its secret, if a response has one.
+fn session_cookie(headers: &HeaderMap) -> Option<String> {
+    let cookie =
+        texts(headers, SET_COOKIE).find_map(|text| text.strip_prefix(ID)?.strip_prefix('='));
+    let (value, attributes) = cookie?.split_once(';')?;
+    Some(format!("{ID}={}...;{attributes}", value.get(..SHOWN)?))
 }
 
 fn show(headers: &mut HeaderMap, name: HeaderName, text: &str) {

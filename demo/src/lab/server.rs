@@ -46,7 +46,7 @@ pub(super) struct Serving {
 impl Settings {
     fn config(&self, strategy: Strategy) -> Config {
         let store = match strategy {
-            Strategy::Sticky => "memory:".to_owned(),
+            Strategy::Isolated | Strategy::Sticky => "memory:".to_owned(),
             Strategy::Cluster => self.cluster(),
             Strategy::Storage => self.storage.clone(),
         };
@@ -109,12 +109,15 @@ async fn serve(
     settings: &Settings,
     mut stopping: watch::Receiver<bool>,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let mut is_reported = false;
     let app = loop {
         match App::open(settings.config(strategy)).await {
             Ok(app) => break app,
             // The storage may be down when this server starts.
             Err(error) if strategy == Strategy::Storage => {
-                tracing::info!(%error, "the storage is still unreachable");
+                if !std::mem::replace(&mut is_reported, true) {
+                    tracing::error!("server {} waits for the storage: {error}", settings.name);
+                }
                 if timeout(RETRY, stopping.wait_for(|stop| *stop))
                     .await
                     .is_ok()

@@ -10,6 +10,7 @@ use futures_util::Stream;
 use futures_util::future::join_all;
 use futures_util::stream::unfold;
 use serde::Serialize;
+use session_core::SessionId;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -28,6 +29,8 @@ struct Snapshot {
     servers: BTreeMap<&'static str, Status>,
     storage: Storage,
     ways: ByStrategy<StrategyState>,
+    /// The servers that share nothing, which no visitor uses.
+    isolated: StrategyState,
     you: PageUser,
 }
 
@@ -39,12 +42,19 @@ struct Storage {
     note: Option<&'static str>,
 }
 
+/// The sessions at each place. `None` where nothing responds.
+type Places = BTreeMap<&'static str, Option<Kept>>;
+
 #[derive(Debug, Serialize)]
 struct StrategyState {
+    /// The number of visitors whom their last visit showed as signed in.
+    visitors: u32,
+    /// The same, with the page's user.
     signed_in: u32,
     of: u32,
-    /// The sessions at each place. `None` where nothing is running.
-    kept: BTreeMap<&'static str, Option<Kept>>,
+    kept: Places,
+    /// The sessions of people, and not of visitors, with their sizes, by place.
+    people: BTreeMap<&'static str, Vec<Person>>,
     /// The number of sessions that ended with each server.
     lost: BTreeMap<&'static str, usize>,
     /// The server with which the session of the page's user ended.
@@ -60,6 +70,26 @@ struct Kept {
     sessions: usize,
     you: bool,
     bytes: usize,
+}
+
+/// A session of somebody in front of a page. Its id is public, and grants nothing.
+#[derive(Debug, Serialize)]
+struct Person {
+    id: SessionId,
+    bytes: usize,
+    /// `true` if the session has ended with this place.
+    is_lost: bool,
+}
+
+impl Person {
+    fn among(sessions: &[Stored], is_lost: bool) -> impl Iterator<Item = Self> {
+        let people = sessions.iter().filter(|session| session.is_yours());
+        people.map(move |session| Self {
+            id: session.id,
+            bytes: session.bytes,
+            is_lost,
+        })
+    }
 }
 
 impl Kept {
@@ -90,7 +120,9 @@ impl Stored {
 impl Farm {
     /// Asks every server which sessions it keeps, and forgets lost ones that no longer matter.
     pub(super) async fn poll_servers(&self) {
-        let asked = Strategy::ALL.into_iter().flat_map(|strategy| {
+        let is_on_servers = |way: &Strategy| *way != Strategy::Storage || !self.storage.is_shared();
+        let ways = Strategy::ALL.into_iter().filter(is_on_servers);
+        let asked = ways.flat_map(|strategy| {
             let up = self.statuses.up(strategy).into_iter();
             up.map(move |(name, address)| (strategy, name, address))
         });
@@ -112,9 +144,15 @@ impl Farm {
 
     /// Returns the state of the lab as JSON.
     pub(super) async fn snapshot(&self) -> Arc<str> {
-        self.poll_servers().await;
-        let servers = self.statuses.servers().clone();
         let storage = self.statuses.storage();
+        let stored = match storage {
+            Status::Up => self.storage.sessions().await,
+            Status::Killed | Status::Starting => None,
+        };
+        self.poll_servers().await;
+
+        let servers = self.statuses.servers().clone();
+        let state_of = |strategy| self.state_of(strategy, &servers, stored.as_deref());
         let cluster = servers.values().flat_map(|server| &server.kept.cluster);
         let snapshot = Snapshot {
             debug_build: cfg!(debug_assertions),
@@ -124,11 +162,11 @@ impl Farm {
                 .collect(),
             storage: Storage {
                 state: storage,
-                name: self.storage.0.clone(),
-                note: self.storage.1,
+                name: self.storage.name.clone(),
+                note: self.storage.note,
             },
             you: PageUser {
-                name: Strategy::ALL
+                name: Strategy::CURES
                     .into_iter()
                     .find_map(|strategy| self.you.presence(strategy).user),
                 record_bytes: cluster
@@ -136,7 +174,8 @@ impl Farm {
                     .map(|it| it.bytes)
                     .next(),
             },
-            ways: ByStrategy::of(|strategy| self.state_of(strategy, &servers, storage)),
+            ways: ByStrategy::of(state_of),
+            isolated: state_of(Strategy::Isolated),
         };
         // A snapshot holds only names and numbers, which can always be encoded.
         serde_json::to_string(&snapshot).unwrap_or_default().into()
@@ -146,31 +185,36 @@ impl Farm {
         &self,
         strategy: Strategy,
         servers: &BTreeMap<&'static str, Server>,
-        storage: Status,
+        stored: Option<&[Stored]>,
     ) -> StrategyState {
-        let of = |server: &Server| match strategy {
-            _ if server.status == Status::Killed => None,
-            Strategy::Storage => Some(Kept::of(&[])),
-            strategy => Some(Kept::of(server.kept.get(strategy))),
-        };
-        let mut kept: BTreeMap<_, _> = servers.iter().map(|(name, it)| (*name, of(it))).collect();
-        if strategy == Strategy::Storage {
-            // All servers see the same sessions there.
-            let seen = servers
-                .values()
-                .find(|server| server.status == Status::Up)
-                .filter(|_| storage == Status::Up);
-            kept.insert("storage", seen.map(|server| Kept::of(&server.kept.storage)));
+        let mut kept = Places::new();
+        let mut people = BTreeMap::new();
+        for (name, server) in servers {
+            let sessions = server.kept.get(strategy);
+            let is_running = server.status != Status::Killed;
+            kept.insert(*name, is_running.then(|| Kept::of(sessions)));
+
+            let lost = Person::among(server.lost.get(strategy), true);
+            people.insert(*name, Person::among(sessions, false).chain(lost).collect());
         }
+        if strategy == Strategy::Storage {
+            kept.insert("storage", stored.map(Kept::of));
+            let sessions = stored.unwrap_or_default();
+            people.insert("storage", Person::among(sessions, false).collect());
+        }
+
         let lost = servers
             .iter()
             .map(|(name, server)| (*name, server.lost.get(strategy)))
             .filter(|(_, sessions)| !sessions.is_empty());
         let (metrics, you) = (self.balancer.metrics(strategy), self.you.presence(strategy));
+        let visitors = self.visitors.signed_in(strategy);
         StrategyState {
-            signed_in: self.visitors.signed_in(strategy) + u32::from(you.user.is_some()),
+            visitors,
+            signed_in: visitors + u32::from(you.user.is_some()),
             of: COUNT + u32::from(you.has_signed_in),
             kept,
+            people,
             you_lost: lost
                 .clone()
                 .find_map(|(name, sessions)| sessions.iter().any(Stored::is_yours).then_some(name)),

@@ -46,11 +46,8 @@ impl Server {
 
     /// Records that the process has ended, and its memory is gone.
     pub(super) fn ended(&mut self) {
-        let mut lost = std::mem::take(&mut self.kept);
-        // The storage keeps these.
-        lost.storage.clear();
         *self = Self {
-            lost,
+            lost: std::mem::take(&mut self.kept),
             ..Self::default()
         };
     }

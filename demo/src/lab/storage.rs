@@ -1,19 +1,28 @@
 //! The storage that the servers of the third way ask: a store server of its own, or a file.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
 use std::process::Stdio;
+use std::sync::Arc;
 use std::time::Duration;
 
+use session_core::store::SharedStore;
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
+use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use super::process::spawn;
+use crate::api::provoke::Stored;
+use crate::stores;
 use crate::tokens::random_secret;
 
 /// The programs that are looked for.
 const PROGRAMS: [&str; 2] = ["valkey-server", "redis-server"];
+/// The scheme of the store that servers cannot share.
+const MEMORY: &str = "memory";
 /// The ports that are tried. Systems give outgoing connections higher ones, so a killed server
 /// finds its port free.
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
@@ -23,20 +32,94 @@ const CONFIG: &str = "storage.conf";
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs a program until the standard input ends, which also happens when the lab is killed.
 const UNTIL_INPUT_ENDS: &str = r#""$@" & read -r line; kill -9 $!; wait"#;
+/// Removes a folder when the standard input ends.
+#[cfg(unix)]
+const REMOVE_WHEN_INPUT_ENDS: &str = r#"read -r line; command -p rm -rf -- "$1""#;
 
 /// The storage.
 #[derive(Debug)]
 pub(super) struct Storage {
+    pub(super) view: Arc<StorageView>,
+    /// The folder with its data, which is removed with the storage.
+    folder: Option<Folder>,
+    /// The shell that runs the program.
+    shell: Option<Child>,
+}
+
+/// The storage as the lab itself sees it, whether or not a server runs.
+#[derive(Debug)]
+pub(super) struct StorageView {
     /// The name that the page shows.
     pub(super) name: String,
     /// The URL for the servers.
     pub(super) url: String,
     /// The reason why the lab cannot kill the storage, if it cannot.
     pub(super) note: Option<&'static str>,
-    /// The folder with its data, which is removed with the storage.
-    folder: Option<TempDir>,
-    /// The shell that runs the program.
-    shell: Option<Child>,
+    store: OnceCell<SharedStore>,
+}
+
+impl StorageView {
+    fn new(name: &str, url: String, note: Option<&'static str>) -> Arc<Self> {
+        Arc::new(Self {
+            name: name.to_owned(),
+            url,
+            note,
+            store: OnceCell::new(),
+        })
+    }
+
+    /// Returns `false` if each server opens a store of its own at this URL.
+    pub(super) fn is_shared(&self) -> bool {
+        !self.name.eq_ignore_ascii_case(MEMORY)
+    }
+
+    /// Returns the lab's own connection to the storage.
+    ///
+    /// # Errors
+    ///
+    /// A message that names the mistake in the URL, or the problem with its server.
+    pub(super) async fn open(&self) -> Result<&SharedStore, String> {
+        // Boxed, because the future is large.
+        let open = async || Ok(Box::pin(stores::open(&self.url, Some("lab"))).await?.store);
+        self.store.get_or_try_init(open).await
+    }
+
+    /// Returns the sessions in the storage, if it responds.
+    pub(super) async fn sessions(&self) -> Option<Vec<Stored>> {
+        Stored::all(self.open().await.ok()?).await.ok()
+    }
+}
+
+/// A temporary folder that is removed however the lab ends.
+#[derive(Debug)]
+struct Folder {
+    directory: TempDir,
+    /// The shell that removes it if the lab is killed, or its terminal is closed.
+    #[cfg(unix)]
+    _remover: Child,
+}
+
+impl Folder {
+    fn create() -> Result<Self, String> {
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("demo-lab-");
+        // Nobody else on this machine may read the password and the sessions.
+        #[cfg(unix)]
+        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
+        let directory = builder
+            .tempdir()
+            .map_err(|error| format!("cannot create a temporary folder: {error}"))?;
+
+        Ok(Self {
+            #[cfg(unix)]
+            _remover: shell(REMOVE_WHEN_INPUT_ENDS, &[directory.path().as_os_str()])?,
+            directory,
+        })
+    }
+
+    fn path(&self) -> &Path {
+        self.directory.path()
+    }
 }
 
 impl Storage {
@@ -48,22 +131,19 @@ impl Storage {
     /// A message that says which file cannot be written.
     pub(super) fn find(url: Option<String>) -> Result<Self, String> {
         if let Some(url) = url {
+            let name = url.split(':').next().unwrap_or_default();
+            let note = if name.eq_ignore_ascii_case(MEMORY) {
+                "With --storage memory: there is no storage: the servers share nothing."
+            } else {
+                "The lab did not start this storage, so it does not kill it."
+            };
             return Ok(Self {
-                name: url.split(':').next().unwrap_or_default().to_owned(),
-                url,
-                note: Some("The lab did not start this storage, so it does not kill it."),
+                view: StorageView::new(name, url.clone(), Some(note)),
                 folder: None,
                 shell: None,
             });
         }
-        let mut folder = tempfile::Builder::new();
-        folder.prefix("demo-lab-");
-        // Nobody else on this machine may read the password and the sessions.
-        #[cfg(unix)]
-        folder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-        let folder = folder
-            .tempdir()
-            .map_err(|error| format!("cannot create a temporary folder: {error}"))?;
+        let folder = Folder::create()?;
 
         // The program runs under a POSIX shell.
         match PROGRAMS
@@ -71,22 +151,26 @@ impl Storage {
             .find(|program| cfg!(unix) && is_installed(program))
         {
             Some(program) => Self::program(program, folder),
-            None => Ok(Self {
-                name: "one file (SQLite)".to_owned(),
-                url: format!("sqlite:{}", folder.path().join("sessions.db").display()),
-                note: Some(if cfg!(windows) {
-                    "On Windows, the three servers share a file, which cannot be killed."
-                } else {
-                    "The three servers share a file, because neither valkey-server nor redis-server is installed. \
-                     A file cannot be killed: install one of the two, and start the lab again."
-                }),
-                folder: Some(folder),
-                shell: None,
-            }),
+            None => Ok(Self::file(folder)),
         }
     }
 
-    fn program(program: &str, folder: TempDir) -> Result<Self, String> {
+    fn file(folder: Folder) -> Self {
+        let url = format!("sqlite:{}", folder.path().join("sessions.db").display());
+        let note = if cfg!(windows) {
+            "On Windows, the three servers share a file, which cannot be killed."
+        } else {
+            "The three servers share a file, because neither valkey-server nor redis-server is installed. \
+             A file cannot be killed: install one of the two, and start the lab again."
+        };
+        Self {
+            view: StorageView::new("one file (SQLite)", url, Some(note)),
+            folder: Some(folder),
+            shell: None,
+        }
+    }
+
+    fn program(program: &str, folder: Folder) -> Result<Self, String> {
         let port = free_port().ok_or("no port from 20000 to 29999 is free")?;
         let password = random_secret();
         let dir = folder.path();
@@ -98,9 +182,11 @@ impl Storage {
         fs::write(dir.join(CONFIG), config)
             .map_err(|error| format!("cannot write to {}: {error}", dir.display()))?;
         Ok(Self {
-            name: program.to_owned(),
-            url: format!("redis://:{password}@127.0.0.1:{port}"),
-            note: None,
+            view: StorageView::new(
+                program,
+                format!("redis://:{password}@127.0.0.1:{port}"),
+                None,
+            ),
             folder: Some(folder),
             shell: None,
         })
@@ -112,15 +198,10 @@ impl Storage {
     ///
     /// A message that names the program.
     pub(super) fn start(&mut self) -> Result<(), String> {
-        if let (None, None, Some(folder)) = (self.note, &self.shell, &self.folder) {
-            let mut command = Command::new("sh");
-            command
-                .args(["-c", UNTIL_INPUT_ENDS, "sh", &self.name])
-                .arg(folder.path().join(CONFIG))
-                .stdin(Stdio::piped())
-                .stdout(Stdio::null())
-                .stderr(Stdio::null());
-            self.shell = Some(spawn(command)?);
+        if let (None, None, Some(folder)) = (self.view.note, &self.shell, &self.folder) {
+            let config = folder.path().join(CONFIG);
+            let command = [OsStr::new(&self.view.name), config.as_os_str()];
+            self.shell = Some(shell(UNTIL_INPUT_ENDS, &command)?);
         }
         Ok(())
     }
@@ -130,10 +211,22 @@ impl Storage {
         if let Some(mut shell) = self.shell.take() {
             drop(shell.stdin.take());
             if timeout(EXIT_TIMEOUT, shell.wait()).await.is_err() {
-                tracing::error!("{} did not exit in time", self.name);
+                tracing::error!("{} did not exit in time", self.view.name);
             }
         }
     }
+}
+
+/// Starts a script whose standard input ends with the lab.
+fn shell(script: &str, arguments: &[&OsStr]) -> Result<Child, String> {
+    let mut command = Command::new("/bin/sh");
+    command
+        .args(["-c", script, "sh"])
+        .args(arguments)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    spawn(command)
 }
 
 fn is_installed(program: &str) -> bool {

@@ -1,4 +1,4 @@
-//! The three ways to keep sessions on several servers.
+//! The ways to keep sessions on several servers: one that fails, and its three cures.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Strategy {
+    /// Each server keeps its own sessions, and the balancer takes turns all the same.
+    Isolated,
     /// Each server keeps its own sessions, and the balancer sends a client back to the server that
     /// has its session.
     Sticky,
@@ -16,11 +18,14 @@ pub(super) enum Strategy {
 }
 
 impl Strategy {
-    pub(super) const ALL: [Self; 3] = [Self::Sticky, Self::Cluster, Self::Storage];
+    pub(super) const ALL: [Self; 4] = [Self::Isolated, Self::Sticky, Self::Cluster, Self::Storage];
+    /// The ways that work. The visitors use only these.
+    pub(super) const CURES: [Self; 3] = [Self::Sticky, Self::Cluster, Self::Storage];
 
     /// Returns the first part of the paths that belong to this way.
     pub(super) const fn name(self) -> &'static str {
         match self {
+            Self::Isolated => "isolated",
             Self::Sticky => "sticky",
             Self::Cluster => "cluster",
             Self::Storage => "storage",
@@ -31,6 +36,9 @@ impl Strategy {
 /// One value for each way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct ByStrategy<T> {
+    /// Left out of reports, which are about the visitors.
+    #[serde(skip)]
+    pub(super) isolated: T,
     pub(super) sticky: T,
     pub(super) cluster: T,
     pub(super) storage: T,
@@ -39,6 +47,7 @@ pub(super) struct ByStrategy<T> {
 impl<T> ByStrategy<T> {
     pub(super) fn of(mut value: impl FnMut(Strategy) -> T) -> Self {
         Self {
+            isolated: value(Strategy::Isolated),
             sticky: value(Strategy::Sticky),
             cluster: value(Strategy::Cluster),
             storage: value(Strategy::Storage),
@@ -47,6 +56,7 @@ impl<T> ByStrategy<T> {
 
     pub(super) const fn get(&self, strategy: Strategy) -> &T {
         match strategy {
+            Strategy::Isolated => &self.isolated,
             Strategy::Sticky => &self.sticky,
             Strategy::Cluster => &self.cluster,
             Strategy::Storage => &self.storage,
@@ -55,6 +65,7 @@ impl<T> ByStrategy<T> {
 
     pub(super) const fn get_mut(&mut self, strategy: Strategy) -> &mut T {
         match strategy {
+            Strategy::Isolated => &mut self.isolated,
             Strategy::Sticky => &mut self.sticky,
             Strategy::Cluster => &mut self.cluster,
             Strategy::Storage => &mut self.storage,

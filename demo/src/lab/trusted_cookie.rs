@@ -9,6 +9,8 @@ use serde_json::json;
 
 use super::http::Jar;
 
+/// The names of its cookies.
+pub(super) const NAMES: [&str; 2] = ["user", "note"];
 const ATTRIBUTES: &str = "Path=/cookie; HttpOnly; SameSite=Lax";
 
 #[derive(Deserialize)]

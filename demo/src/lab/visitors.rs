@@ -1,6 +1,7 @@
 //! Thirty visitors, who are signed in and ask for their sessions again and again.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use axum::body::Bytes;
@@ -56,6 +57,7 @@ impl Identity {
 #[derive(Debug)]
 pub(super) struct Visitors {
     balancer: Arc<Balancer>,
+    /// The turns of their sign-ins, which spread the sticky sessions evenly.
     round_robin: RoundRobin,
     visitors: Vec<Visitor>,
     /// Held while they all send a request, so that an older response never replaces a newer one.
@@ -65,10 +67,12 @@ pub(super) struct Visitors {
 #[derive(Debug)]
 struct Visitor {
     name: String,
+    /// The turns of the visits, so that each visitor meets every server.
+    round_robin: RoundRobin,
     accounts: ByStrategy<Mutex<Account>>,
 }
 
-/// The cookies of a visitor in one way, and the last response.
+/// The cookies of a visitor in one way, and the response to the last visit.
 #[derive(Clone, Debug, Default)]
 struct Account {
     jar: Jar,
@@ -77,14 +81,15 @@ struct Account {
 
 impl Visitors {
     pub(super) fn new(balancer: Arc<Balancer>) -> Self {
-        let visitor = |number| Visitor {
+        let visitor = |(index, number)| Visitor {
             name: format!("{NAME}{number}"),
+            round_robin: ByStrategy::of(|_| AtomicUsize::new(index)),
             accounts: ByStrategy::default(),
         };
         Self {
             balancer,
             round_robin: RoundRobin::default(),
-            visitors: (1..=COUNT).map(visitor).collect(),
+            visitors: (1..=COUNT).enumerate().map(visitor).collect(),
             round: tokio::sync::Mutex::default(),
         }
     }
@@ -100,27 +105,33 @@ impl Visitors {
             .zip(waits)
             .map(async |(visitor, wait)| {
                 sleep(wait).await;
-                join_all(Strategy::ALL.map(|strategy| visitor.visit(self, strategy))).await;
+                join_all(Strategy::CURES.map(|strategy| visitor.visit(self, strategy))).await;
             });
         join_all(asked).await;
         ByStrategy::of(|strategy| self.signed_in(strategy))
     }
 
-    /// Signs in the visitors whom the last response showed as anonymous.
-    pub(super) async fn sign_in(&self) {
+    /// Signs in the visitors whom the last visit showed as anonymous. Returns `true` if everybody
+    /// has a session now. Only their next visit counts them as signed in.
+    pub(super) async fn sign_in(&self) -> bool {
         let _round = self.round.lock().await;
-        join_all(Strategy::ALL.map(async |strategy| {
+        let by_way = join_all(Strategy::CURES.map(async |strategy| {
+            let mut is_complete = true;
             // One after the other, so that the balancer spreads them evenly.
             for visitor in &self.visitors {
-                if visitor.accounts.get(strategy).lock().identity == Identity::Anonymous {
-                    visitor.sign_in(self, strategy).await;
-                }
+                let identity = visitor.accounts.get(strategy).lock().identity.clone();
+                is_complete &= match identity {
+                    Identity::User(_) => true,
+                    Identity::Anonymous => visitor.sign_in(self, strategy).await,
+                    Identity::Unknown => false,
+                };
             }
-        }))
-        .await;
+            is_complete
+        }));
+        !by_way.await.contains(&false)
     }
 
-    /// Returns the number of visitors who are signed in, by their last responses.
+    /// Returns the number of visitors who are signed in, by their last visits.
     pub(super) fn signed_in(&self, strategy: Strategy) -> u32 {
         let visitors = self.visitors.iter();
         visitors
@@ -140,38 +151,42 @@ impl Visitor {
     }
 
     async fn visit(&self, all: &Visitors, strategy: Strategy) {
-        self.send(all, strategy, Method::GET, "/api/session", "")
-            .await;
+        let request = self.request(strategy, Method::GET, "/api/session", "");
+        let sent = all.balancer.send(strategy, &self.round_robin, &request);
+        let (_, response) = sent.await;
+
+        let mut account = self.accounts.get(strategy).lock();
+        account.jar.receive(response.headers());
+        account.identity = Identity::of(&response);
     }
 
-    async fn sign_in(&self, all: &Visitors, strategy: Strategy) {
+    /// Signs in, and returns `true` if that worked.
+    async fn sign_in(&self, all: &Visitors, strategy: Strategy) -> bool {
         let body = format!(r#"{{"user":"{}"}}"#, self.name);
-        self.send(all, strategy, Method::POST, "/api/lab/sign-in", &body)
-            .await;
+        let request = self.request(strategy, Method::POST, "/api/lab/sign-in", &body);
+        let sent = all.balancer.send(strategy, &all.round_robin, &request);
+        let (_, response) = sent.await;
+
+        let mut account = self.accounts.get(strategy).lock();
+        account.jar.receive(response.headers());
+        response.status().is_success()
     }
 
-    async fn send(
+    fn request(
         &self,
-        all: &Visitors,
         strategy: Strategy,
         method: Method,
         path: &'static str,
         body: &str,
-    ) {
-        let account = self.accounts.get(strategy);
+    ) -> Request<Bytes> {
         let mut request = Request::new(Bytes::copy_from_slice(body.as_bytes()));
         *request.method_mut() = method;
         *request.uri_mut() = axum::http::Uri::from_static(path);
+
         let headers = request.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        let cookies = account.lock().jar.header();
+        let cookies = self.accounts.get(strategy).lock().jar.header();
         headers.extend(cookies.map(|cookies| (COOKIE, cookies)));
-        let (_, response) = all
-            .balancer
-            .send(strategy, &all.round_robin, &request)
-            .await;
-        let mut account = account.lock();
-        account.jar.receive(response.headers());
-        account.identity = Identity::of(&response);
+        request
     }
 }

@@ -103,7 +103,7 @@ async fn run(arguments: Arguments) -> Result<(), Failure> {
     let source = Source::open(&url).await?;
     let store = source::describe(&url, is_from_environment);
 
-    // Ending sessions cannot be undone, so the operator first sees how many are affected, and where.
+    // Ending sessions cannot be undone, so the operator first sees how many, and in which store.
     match &action {
         Action::End(end) if !end.yes => {
             let target = end.target();

@@ -1,8 +1,7 @@
-//! The page of the lab: what it shows is compared with what the servers say.
+//! The page of the lab, step by step.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use reqwest::Client;
 use serde_json::{Value, json};
@@ -34,33 +33,20 @@ impl Lab {
         Self { child, base }
     }
 
-    /// Asks a server itself how many sessions it keeps in one of the ways.
-    async fn kept(&self, server: &str, way: &str) -> usize {
-        let request = Client::new()
-            .get(format!("{}/{way}/api/lab/kept", self.base))
-            .header("cookie", format!("node={server}"));
-        let response = request.send().await.unwrap();
-        assert_eq!(response.headers()["lab-server"], server);
-        response.json::<Vec<Value>>().await.unwrap().len()
+    /// Kills or starts something behind the page's back.
+    async fn does(&self, action: &str) {
+        let request = Client::new().post(format!("{}/lab/{action}", self.base));
+        let response = request.json(&json!({})).send().await.unwrap();
+        assert!(response.status().is_success(), "{action}");
     }
 
-    /// Waits until the page shows as many dots as there are sessions, according to the servers that
-    /// are up.
-    async fn is_shown_by(&self, tab: &Tab) {
-        let up = tab.text(UP).await;
-        let servers: Vec<_> = up.split(',').filter(|place| *place != "storage").collect();
-        let mut kept = Vec::new();
-        for server in &servers {
-            kept.push(json!([
-                self.kept(server, "sticky").await,
-                self.kept(server, "cluster").await,
-                0
-            ]));
-        }
-        if up.ends_with("storage") {
-            kept.push(json!([0, 0, self.kept(servers[0], "storage").await]));
-        }
-        shows_json(tab, DOTS, json!(kept)).await;
+    /// Opens the page in a browser of its own, in which nothing moves.
+    async fn open(&self, chromium: &Chromium, step: u32) -> Tab {
+        let tab = chromium.visit(&format!("{}/#{step}", self.base)).await;
+        tab.set_width(1280, false).await;
+        tab.prefers("prefers-reduced-motion", "reduce").await;
+        signed_in(&tab, [30; 3]).await;
+        tab
     }
 }
 
@@ -71,197 +57,370 @@ impl Drop for Lab {
     }
 }
 
-/// The servers and the storage that are up, according to the page.
-const UP: &str = "[...document.querySelectorAll('.place:not(.down)')].map((row) => row.id).join()";
-/// The number of dots in each cell of their rows.
-const DOTS: &str = "[...document.querySelectorAll('.place:not(.down)')].map((row) => [...row.cells].slice(1).map(\
-    (cell) => cell.querySelectorAll('.dot:not(.none, [hidden] *)').length))";
-/// The server that has your sticky session, according to the page.
-const HERE: &str = "document.querySelector('.place:has(td:nth-child(2) .yours:not([hidden]))').id";
+/// The step that is shown.
+const STEP: &str = ".step:not([hidden])";
+const IS_IDLE: &str = "!document.body.classList.contains('busy')";
+
+/// Returns an expression for the texts of some elements.
+fn texts(selector: &str) -> String {
+    format!("[...document.querySelectorAll({selector:?})].map((found) => found.textContent)")
+}
 
 /// Waits until an expression has this value.
 async fn shows_json(tab: &Tab, expression: &str, expected: Value) {
-    tab.shows(&format!("JSON.stringify({expression}) === '{expected}'"))
+    let expected = expected.to_string();
+    tab.shows(&format!("JSON.stringify({expression}) === {expected:?}"))
         .await;
 }
 
-/// Waits until the page says that as many people are signed in, in the three ways.
+/// Waits until some elements of the current step have these texts.
+async fn lists(tab: &Tab, selector: &str, expected: &[&str]) {
+    shows_json(tab, &texts(&format!("{STEP} {selector}")), json!(expected)).await;
+}
+
+/// Waits until a row of step 6 has these numbers of visitors, for the three cures.
+async fn counts(tab: &Tab, row: &str, expected: [u32; 3]) {
+    let expected = expected.map(|count| format!("{count} of 30"));
+    shows_json(tab, &texts(&format!("[data-row={row}]")), json!(expected)).await;
+}
+
 async fn signed_in(tab: &Tab, expected: [u32; 3]) {
-    let shown = "[...document.querySelectorAll('#signed-in b')].map((number) => Number(number.textContent))";
-    shows_json(tab, shown, json!(expected)).await;
+    counts(tab, "now", expected).await;
 }
 
-/// Presses the button of the tour's card, once it says this.
-async fn press(tab: &Tab, button: &str) {
-    tab.reads("#do", button).await;
-    tab.click("#do").await;
+/// Waits until the current step shows as many dots of a kind, for the three cures.
+async fn dots(tab: &Tab, kind: &str, expected: [u32; 3]) {
+    let cures = format!("[...document.querySelectorAll('{STEP} [data-way]')]");
+    let shown = format!("{cures}.map((cure) => cure.querySelectorAll('{kind}').length)");
+    shows_json(tab, &shown, json!(expected)).await;
 }
 
-/// The line of the card that says what the last press did, and the lines that prove it.
-async fn proof(tab: &Tab) -> Vec<String> {
-    tab.reads("#do", "Next").await;
-    let lines = tab.text("document.querySelector('#proof').innerText").await;
-    lines
-        .lines()
-        .filter(|line| !line.is_empty())
-        .map(str::to_owned)
-        .collect()
+/// Returns the sentence that says what the last press did, once its work is done.
+async fn fact(tab: &Tab) -> String {
+    tab.shows(IS_IDLE).await;
+    tab.text_of(&format!("{STEP} .fact")).await
+}
+
+/// Presses a button, checks the sentence that results, and returns it.
+async fn press(tab: &Tab, button: &str, expected: &str) -> String {
+    tab.shows(IS_IDLE).await;
+    tab.click(button).await;
+    let fact = fact(tab).await;
+    assert!(fact.contains(expected), "{button}: {fact}");
+    fact
+}
+
+async fn go_to(tab: &Tab, step: u32) {
+    tab.click(&format!("#steps a[href='#{step}']")).await;
+    let number = format!("Step {step} of 10");
+    tab.reads(&format!("{STEP} .eyebrow"), &number).await;
+}
+
+/// Checks that a finished step fits a laptop's screen, and the width of smaller ones.
+async fn fits(tab: &Tab, step: u32) {
+    for (width, is_phone) in [(320, true), (375, true), (820, true), (1280, false)] {
+        tab.set_width(width, is_phone).await;
+        let page = "document.documentElement";
+        tab.shows(&format!(
+            "innerWidth === {width} && {page}.scrollWidth <= {width}"
+        ))
+        .await;
+        if !is_phone {
+            tab.shows(&format!("{page}.scrollHeight <= 800")).await;
+        }
+        tab.picture(&format!("lab-{step}-{width}.png")).await;
+    }
+}
+
+/// Leaves a finished step for the next one.
+async fn finish(tab: &Tab, step: u32) {
+    fits(tab, step).await;
+    tab.click(&format!("{STEP} .next")).await;
+    let number = format!("Step {} of 10", step + 1);
+    tab.reads(&format!("{STEP} .eyebrow"), &number).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_tour_shows_what_the_servers_say() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
-    let tab = chromium.visit(&lab.base).await;
-    signed_in(&tab, [30; 3]).await;
-    lab.is_shown_by(&tab).await;
-    tab.shows("document.querySelector('#who td:empty:not(thead *)') === null")
-        .await;
-    crate::fits(&tab, "lab").await;
+    let tab = lab.open(&chromium, 1).await;
 
-    press(&tab, "Ask twice").await;
-    let lines = proof(&tab).await;
-    assert_eq!(lines[0], "Neither server knows you.");
-    let server = |line: &str| line.split_once("server ").unwrap().1[..1].to_owned();
-    assert!(lines[1].contains("no cookie") && lines[2].contains("no cookie"));
-    assert_ne!(server(&lines[1]), server(&lines[2]));
-
-    press(&tab, "Next").await;
-    press(&tab, "Sign in as alice").await;
-    signed_in(&tab, [31; 3]).await;
-    lab.is_shown_by(&tab).await;
-    let lines = proof(&tab).await;
-    assert_eq!(lines[0], "All three ways know you.");
-    assert!(lines[1].contains("Set-Cookie: id="), "{lines:?}");
-    assert!(lines[2].contains("Cookie: id="), "{lines:?}");
-    assert!(lines[2].ends_with("you are alice"), "{lines:?}");
-
-    press(&tab, "Next").await;
-    press(&tab, "Visit five times").await;
-    let here = tab.text(HERE).await;
-    let name = here.to_uppercase();
-    let lines = proof(&tab).await;
-    assert!(
-        lines[1].ends_with(&[name.as_str(); 5].join(" ")),
-        "{lines:?}"
-    );
-    for others in &lines[2..] {
-        let answered =
-            ["A", "B", "C"].map(|server| others.split_whitespace().any(|it| it == server));
-        assert_eq!(answered, [true; 3], "{lines:?}");
+    // Other programs on this host have left their cookies.
+    for cookie in ["id=foreign", "node=c", "user=mallory"] {
+        tab.text(&format!("document.cookie = '{cookie}; path=/'"))
+            .await;
     }
 
-    press(&tab, "Next").await;
-    press(&tab, &format!("Kill server {name}")).await;
-    signed_in(&tab, [20, 31, 31]).await;
-    lab.is_shown_by(&tab).await;
-    let sentence = format!(
-        "Server {name} was killed, and 11 sticky sessions with it. Clustering and storage know you. Sticky session \
-         does not know you."
-    );
-    assert_eq!(proof(&tab).await[0], sentence);
-    tab.shows(&format!(
-        "document.querySelector('#{here}').innerText.includes('you and 10 lost')"
-    ))
-    .await;
-    tab.picture("lab-killed.png").await;
-
-    press(&tab, "Next").await;
-    press(&tab, "Get a token").await;
-    signed_in(&tab, [31; 3]).await;
-    lab.is_shown_by(&tab).await;
-    let lines = proof(&tab).await;
-    assert!(lines[2].contains(r#""sub":"alice""#), "{lines:?}");
-
-    press(&tab, "Next").await;
-    press(&tab, "Steal a copy, then sign out").await;
-    let lines = proof(&tab).await;
-    let verdicts: Vec<_> = lines[1..]
-        .iter()
-        .map(|line| line.rsplit(": ").next().unwrap())
-        .collect();
-    assert_eq!(
-        verdicts,
-        [
-            "you are alice",
-            "you are anonymous",
-            "you are alice",
-            "refused"
-        ]
-    );
-    signed_in(&tab, [30; 3]).await;
-    lab.is_shown_by(&tab).await;
-    press(&tab, "Next").await;
-    tab.says("You are signed out").await;
+    http_forgets_and_a_session_remembers(&tab).await;
+    a_cookie_has_five_parts(&tab).await;
+    servers_disagree(&tab).await;
+    the_cures_work_and_have_a_price(&tab, &lab, &chromium).await;
+    an_edited_token_is_refused(&tab).await;
+    a_token_cannot_be_taken_back(&tab).await;
+    a_replayed_refresh_token_ends_the_session(&tab).await;
+    the_code_is_that_of_the_manual(&tab).await;
     chromium.close().await;
+}
+
+async fn http_forgets_and_a_session_remembers(tab: &Tab) {
+    press(tab, "#ask-twice", "you are a stranger").await;
+    let responses = ["Server A says: alice", "Server A says: a stranger"];
+    lists(tab, ".transcript b:has(.pill)", &responses).await;
+    finish(tab, 1).await;
+
+    press(tab, "#keep-cookie", "knows that you are alice").await;
+    let jar = tab.text_of("#session .browser small").await;
+    let id = jar.strip_prefix("cookie id=").unwrap();
+    lists(tab, ".server small", &[&format!("session {id} is alice")]).await;
+    let headers = [format!("Set-Cookie: id={id}"), format!("Cookie: id={id}")];
+    lists(tab, "mark", &[&headers[0], &headers[1]]).await;
+    finish(tab, 2).await;
+}
+
+async fn a_cookie_has_five_parts(tab: &Tab) {
+    press(tab, "#sign-in-twice", "an expiry of 30 days").await;
+    lists(tab, "#plain-cookie .expiry", &[]).await;
+    let expiry = tab.text_of("#remembered-cookie .expiry").await;
+    assert!(expiry.starts_with("Max-Age=259"), "{expiry}");
+    lists(
+        tab,
+        "[data-part=domain] td",
+        &["not set: only 127.0.0.1"; 2],
+    )
+    .await;
+    lists(tab, "[data-part=path] td", &["/isolated and below"; 2]).await;
+    finish(tab, 3).await;
+}
+
+async fn servers_disagree(tab: &Tab) {
+    let fact = press(tab, "#visit-isolated", "known at 2 of 6 visits").await;
+    let keeper = tab.text_of("#problem .has-yours b").await.replace('S', "s");
+    assert!(fact.contains(&format!("Only {keeper} has")), "{fact}");
+    lists(tab, ".log tr:has(.yes) .by", &[keeper.as_str(); 3]).await;
+    finish(tab, 4).await;
+}
+
+async fn the_cures_work_and_have_a_price(tab: &Tab, lab: &Lab, chromium: &Chromium) {
+    press(tab, "#visit-cures", "Each cure knew you at all 6 visits").await;
+    let trails = "[...document.querySelectorAll('.trail')]";
+    let servers = format!("{trails}.map((trail) => new Set(trail.textContent).size)");
+    shows_json(tab, &servers, json!([1, 3, 3])).await;
+    dots(tab, ".dot", [31, 93, 31]).await;
+
+    // Your sessions are not those of a second browser.
+    let second = lab.open(chromium, 5).await;
+    dots(&second, ".dot", [31, 93, 31]).await;
+    dots(&second, ".you", [0; 3]).await;
+    second.open("about:blank").await;
+    dots(tab, ".you", [1, 3, 1]).await;
+    finish(tab, 5).await;
+
+    let stranger =
+        "You are a stranger with sticky sessions. You are known with clustering and storage.";
+    press(tab, "#kill-yours", stranger).await;
+    signed_in(tab, [20, 30, 30]).await;
+    dots(tab, ".lost", [11, 0, 0]).await;
+    dots(tab, ".lost.you", [1, 0, 0]).await;
+    finish(tab, 6).await;
+
+    // The next step starts what was killed.
+    tab.shows("document.querySelector('#down').hidden").await;
+}
+
+async fn an_edited_token_is_refused(tab: &Tab) {
+    press(tab, "#get-token", "accepted the token, with 0 calls").await;
+    let parts = format!("{}.join('.')", texts("#token span"));
+    let genuine = tab.text(&parts).await;
+
+    // Every field of the token is explained, and no other.
+    let decoded =
+        "(part) => Object.keys(JSON.parse(atob(part.replace(/-/g, '+').replace(/_/g, '/'))))";
+    let real = format!("{parts}.split('.').slice(0, 2).flatMap({decoded}).sort().join()");
+    let explained = format!("{}.sort().join()", texts(".field code"));
+    assert_eq!(tab.text(&real).await, tab.text(&explained).await);
+
+    tab.fill("input[name=sub]", "x").await;
+    tab.says("401, refused").await;
+    let edited = tab.text(&parts).await;
+    let is_same = genuine
+        .split('.')
+        .zip(edited.split('.'))
+        .map(|(a, b)| a == b);
+    assert_eq!(is_same.collect::<Vec<_>>(), [true, false, true]);
+
+    tab.press_key("Backspace").await;
+    tab.says("you are alice").await;
+    press(tab, "#forge", "refused the edited token").await;
+    finish(tab, 7).await;
+}
+
+async fn a_token_cannot_be_taken_back(tab: &Tab) {
+    let (is_in, is_out) = ("Still in", "Out at once");
+    let (none, one) = ("0 store calls", "1 store call");
+    for (row, sentence, cells) in [
+        ("asked", "All four know you.", [none, one, none, one]),
+        (
+            "changed",
+            "letter: the cookie alone.",
+            ["Fooled", "Not fooled", "Not fooled", "Not fooled"],
+        ),
+        (
+            "remembered",
+            " to 7,",
+            ["Lost", "In the store", "In the token", "In the store"],
+        ),
+        (
+            "stolen",
+            "the cookie alone and the token alone.",
+            [is_in, is_out, is_in, is_out],
+        ),
+        (
+            "limited",
+            "the cookie alone and the token alone.",
+            [is_in, is_out, is_in, is_out],
+        ),
+    ] {
+        press(tab, &format!("#{row} button"), sentence).await;
+        lists(tab, &format!("#{row} b"), &cells).await;
+    }
+    finish(tab, 8).await;
+}
+
+async fn a_replayed_refresh_token_ends_the_session(tab: &Tab) {
+    tab.click("#phone-sign-in").await;
+    tab.says("The access token has expired").await;
+    assert!(fact(tab).await.ends_with("with 0 calls to the store."));
+    lists(tab, ".state", &["expired", "unused", "live"]).await;
+    lists(tab, ".log tr:last-child .no", &["401 refused"]).await;
+
+    press(tab, "#phone-refresh", "gave a new pair").await;
+    tab.reads("#refresh-tile h3", "Refresh token 2").await;
+    press(tab, "#phone-replay", "ended the session for both").await;
+    tab.reads("#refresh-tile .state", "refused").await;
+    tab.reads("#session-tile .state", "ended").await;
+
+    let asked_the_store = ["Sign in", "Refresh", "The thief refreshes", "You refresh"];
+    lists(tab, ".log tr:has(.store) th", &asked_the_store).await;
+    finish(tab, 9).await;
+}
+
+async fn the_code_is_that_of_the_manual(tab: &Tab) {
+    let missing = "Promise.all([...document.querySelectorAll('#code a[href^=\"/manual\"]')].map(async (link) => {
+        const page = await fetch(link.href);
+        const line = link.closest('.recipe')?.querySelector('mark').textContent ?? '';
+        return page.ok && (await page.text()).includes(line) ? '' : link.textContent;
+    })).then((names) => names.join(''))";
+    assert_eq!(tab.text(missing).await, "");
+    fits(tab, 10).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn everything_can_be_killed_and_started() {
+async fn no_step_pretends_while_all_servers_are_killed() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
-    let tab = chromium.visit(&format!("{}/#you", lab.base)).await;
-    tab.click("#sign").await;
-    signed_in(&tab, [31; 3]).await;
+    let tab = lab.open(&chromium, 7).await;
+    press(&tab, "#get-token", "accepted").await;
+    go_to(&tab, 9).await;
+    tab.click("#phone-sign-in").await;
+    press(&tab, "#phone-refresh", "gave a new pair").await;
+    go_to(&tab, 6).await;
 
-    for place in ["a", "b", "c", "storage"] {
-        tab.click(&format!("#{place} button")).await;
-        tab.reads(&format!("#{place} button"), "Start").await;
-    }
+    let switch = |place| format!("#switches [data-place={place}]");
+    press(&tab, &switch("a"), "Server A was killed.").await;
+    press(&tab, &switch("b"), "Server B was killed.").await;
+    press(
+        &tab,
+        &switch("c"),
+        "Server C was killed. No server answered you.",
+    )
+    .await;
     signed_in(&tab, [0; 3]).await;
-    // The result of a table's button appears at that table, not in the card.
-    tab.shows("document.querySelector('#ways .said').textContent.includes('storage was killed')")
-        .await;
-    assert_eq!(tab.text_of("#card .said").await, "");
+    // The storage still has the visitors, you and your phone.
+    dots(&tab, ".dot:not(.lost)", [0, 0, 32]).await;
     tab.picture("lab-all-killed.png").await;
-    for place in ["storage", "a", "b", "c"] {
-        tab.click(&format!("#{place} button")).await;
-        tab.reads(&format!("#{place} button"), "Kill").await;
-    }
-    signed_in(&tab, [31; 3]).await;
-    lab.is_shown_by(&tab).await;
 
-    let row = async |id: &str, expected: [&str; 4]| {
-        tab.click(&format!("#{id} button")).await;
-        let shown = format!(
-            "[...document.getElementById({id:?}).cells].slice(1).map((cell) => cell.textContent)"
-        );
-        shows_json(&tab, &shown, json!(expected)).await;
-    };
-    row(
-        "changed",
-        ["You are blice", "You are anonymous", "Refused", "Refused"],
-    )
-    .await;
-    let kept = "The server keeps them";
-    row(
-        "remembered",
-        ["Your browser drops them", kept, "Nobody keeps them", kept],
-    )
-    .await;
+    go_to(&tab, 1).await;
+    signed_in(&tab, [30; 3]).await;
+    tab.shows(IS_IDLE).await;
+    for server in ["a", "b", "c"] {
+        lab.does(&format!("servers/{server}/kill")).await;
+    }
+    tab.says("Server A, server B and server C are not running.")
+        .await;
+
+    let rows = ["asked", "changed", "remembered", "stolen", "limited"];
+    let rows = rows.map(|row| format!("#{row} button"));
+    for (step, buttons) in [
+        (1, &["#ask-twice"][..]),
+        (2, &["#keep-cookie"]),
+        (3, &["#sign-in-twice"]),
+        (4, &["#visit-isolated"]),
+        (5, &["#visit-cures"]),
+        (7, &["#forge", "#get-token"]),
+        (8, &rows.each_ref().map(String::as_str)),
+        (9, &["#phone-refresh", "#phone-replay", "#phone-sign-in"]),
+    ] {
+        go_to(&tab, step).await;
+        for button in buttons {
+            assert_eq!(
+                press(&tab, button, "").await,
+                "No server answered.",
+                "{button}"
+            );
+        }
+    }
+
+    tab.click("#start-all").await;
+    press(&tab, "#phone-refresh", "gave a new pair").await;
+
+    drop(lab);
+    tab.displays("#gone").await;
+    press(&tab, "#phone-refresh", "The lab is not responding.").await;
     chromium.close().await;
 }
 
-/// Counts everything that moves from now on.
-const COUNT_MOTION: &str = "(() => {
-    window.moved = 0;
-    addEventListener('transitionrun', () => moved++, true);
+/// Lists the page's requests from now on, and holds them back until `release()`.
+const HOLD_REQUESTS: &str = "(() => {
+    const held = new Promise((release) => Object.assign(window, { release, sent: [] }));
+    window.send ??= fetch;
+    window.fetch = (url, how) => (sent.push(url), held.then(() => send(url, how)));
+    return true;
+})()";
+
+/// Notes the kinds of everything that moves along a wire from now on.
+const WATCH_PACKETS: &str = "(() => {
+    window.packets = [];
     const animate = Element.prototype.animate;
-    Element.prototype.animate = function (...how) { moved++; return animate.apply(this, how); };
+    Element.prototype.animate = function (...how) { packets.push(this.classList[1]); return animate.apply(this, how); };
     return true;
 })()";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_lab_fits_every_screen_needs_no_mouse_and_respects_reduced_motion() {
+async fn impatient_clicks_are_dropped_and_the_keyboard_is_enough() {
     let lab = Lab::start();
     let chromium = Chromium::start().await;
-    let tab = chromium.visit(&format!("{}/#4", lab.base)).await;
-    tab.prefers("prefers-reduced-motion", "reduce").await;
-    signed_in(&tab, [30; 3]).await;
-    tab.shows(COUNT_MOTION).await;
+    let tab = lab.open(&chromium, 5).await;
+
+    // Neither the same button nor one of another step takes a press while the first one works.
+    assert!(tab.holds(HOLD_REQUESTS).await);
+    for _ in 0..3 {
+        tab.click("#visit-cures").await;
+    }
+    tab.displays("#visit-cures[aria-busy=true]").await;
+    go_to(&tab, 6).await;
+    tab.click("#kill-yours").await;
+    tab.click("#switches button").await;
+    go_to(&tab, 5).await;
+    assert!(tab.holds("sent.length === 3 && !release()").await);
+    assert_eq!(fact(&tab).await, "Each cure knew you at all 6 visits.");
+
+    let other_requests = "sent.filter((url) => !/session|sign-in|state/.test(url)).join()";
+    assert_eq!(tab.text(other_requests).await, "");
+    assert_eq!(tab.text_of("[data-way=sticky] .trail").await.len(), 6);
 
     let focus = async |on: &str| {
-        let has_focus = format!("document.activeElement === document.querySelector({on:?})");
+        let has_focus = format!("document.activeElement.matches({on:?})");
         for _ in 0..50 {
             if tab.holds(&has_focus).await {
                 return;
@@ -270,41 +429,23 @@ async fn the_lab_fits_every_screen_needs_no_mouse_and_respects_reduced_motion() 
         }
         panic!("the focus never came to {on}");
     };
-    focus("#do").await;
+    assert!(tab.holds(WATCH_PACKETS).await);
+    focus("#steps a[href='#1']").await;
     tab.press_key("Enter").await;
-    tab.shows("document.querySelector('#do').textContent.startsWith('Kill server')")
-        .await;
-    signed_in(&tab, [31; 3]).await;
-    let here = tab.text(HERE).await;
+    focus("#ask-twice").await;
     tab.press_key("Enter").await;
-    signed_in(&tab, [20, 31, 31]).await;
-    // The focus stays on a button that now says something else.
-    tab.shows("document.activeElement.textContent === 'Next'")
-        .await;
-    focus(&format!("#{here} button")).await;
-    tab.shows("document.activeElement.textContent === 'Start'")
-        .await;
-    tab.press_key("Enter").await;
-    tab.shows("document.activeElement.textContent === 'Kill'")
-        .await;
-    signed_in(&tab, [31; 3]).await;
-    tab.shows("moved === 0 && document.getAnimations().length === 0")
-        .await;
+    assert!(fact(&tab).await.contains("you are a stranger"));
+    assert!(tab.holds("packets.length === 0").await, "reduced motion");
 
     tab.prefers("prefers-reduced-motion", "no-preference").await;
+    focus(".next").await;
     tab.press_key("Enter").await;
-    tab.shows("moved > 0").await;
-    for (width, is_phone) in [(320, true), (375, true), (820, true), (1280, false)] {
-        for step in ["1", "4", "6", "you"] {
-            tab.set_width(width, is_phone).await;
-            tab.click(&format!("nav a[href='#{step}']")).await;
-            tab.shows(&format!(
-                "innerWidth === {width} && document.documentElement.scrollWidth === {width}"
-            ))
-            .await;
-            tab.picture(&format!("lab-{step}-{width}.png")).await;
-        }
-    }
+    tab.shows("document.activeElement.matches('#session h2')")
+        .await;
+    focus("#keep-cookie").await;
+    tab.press_key("Enter").await;
+    assert!(fact(&tab).await.contains("you are alice"));
+    shows_json(&tab, "packets", json!(["request", "yes", "request", "yes"])).await;
     chromium.close().await;
 }
 
@@ -317,23 +458,29 @@ mod timing {
     async fn the_page_measures_what_every_way_loses() {
         let lab = Lab::start();
         let chromium = Chromium::start().await;
-        let tab = chromium.visit(&format!("{}/#you", lab.base)).await;
-        tab.click("#sign").await;
-        signed_in(&tab, [31; 3]).await;
+        let tab = lab.open(&chromium, 6).await;
 
-        tab.click("#measure button").await;
-        let shown = "[...document.querySelectorAll('#measure ~ tr')].map((row) => [...row.cells].slice(1).map(\
-                 (cell) => parseInt(cell.textContent)))";
-        let expected = json!([
-            [20, 30, 30],
-            [0, 30, 30],
-            [0, 0, 30],
-            [30, 30, 0],
-            [30, 30, 30]
-        ]);
-        let measured = format!("JSON.stringify({shown}) === '{expected}'");
-        tab.shows_within(Duration::from_secs(180), &measured).await;
-        signed_in(&tab, [31; 3]).await;
+        for (experiment, you, visitors) in [
+            (
+                "kill-yours",
+                "a stranger with sticky sessions.",
+                [20, 30, 30],
+            ),
+            ("restart", "a stranger with sticky sessions.", [0, 30, 30]),
+            (
+                "kill-all",
+                "a stranger with sticky sessions and clustering.",
+                [0, 0, 30],
+            ),
+            ("kill-storage", "an error with storage.", [30, 30, 0]),
+        ] {
+            press(&tab, &format!("#{experiment}"), you).await;
+            counts(&tab, experiment, visitors).await;
+        }
+        fits(&tab, 6).await;
+
+        let start = "#switches [data-place=storage]";
+        press(&tab, start, "All three cures know you.").await;
         chromium.close().await;
     }
 }

@@ -1,6 +1,8 @@
 //! The lab as a process, over HTTP: what it shows is compared with what its visitors and its
 //! servers say.
 
+mod surroundings;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader};
