@@ -79,7 +79,7 @@ async function signInAndAsk({ network, log }, options, visits) {
   const exchanges = [];
   while (exchanges.length < visits) {
     const visit = await send("isolated", "session", options);
-    await network.play(visit, { there: keepsCookie ? `who am I? ${cookie}` : "who am I?", ms });
+    await network.play(visit, { there: keepsCookie ? cookie : "who am I?", ms });
     log.add("Who am I?", visit);
     exchanges.push(answered(visit));
   }
