@@ -116,7 +116,9 @@ impl History<'_> {
     /// signed out everywhere here, and an outage has come before the sign-in.
     fn was_asked_for(&self, device: Device, since: Duration) -> bool {
         let ends_others = |trace: &Trace| {
-            let has_run = trace.has_failed || !is_refused_as(trace, "not-signed-in");
+            let has_run = trace.has_failed
+                || trace.has_changed_password
+                || !is_refused_as(trace, "not-signed-in");
             trace.visit.action.ends_other_sessions() && has_run
         };
         let has_only_signed_out = |trace: &Trace| {
