@@ -145,7 +145,10 @@ export function build() {
     $("h2", current).focus({ preventScroll: true });
 
     // The other steps need what the reader has killed.
-    if (hasLeftCosts && current !== COSTS && down().length > 0) run($("#start-all"), startAll);
+    if (hasLeftCosts && current !== COSTS && down().length > 0) {
+      say(COSTS, [""]);
+      run($("#start-all"), startAll);
+    }
   });
 
   onPress($("#start-all"), startAll);

@@ -127,7 +127,7 @@ async function remember() {
  * @param {Exchange[]} exchanges
  */
 async function showWhoIsIn(row, who, bearer, exchanges) {
-  const cells = exchanges.map(({ user }) => (user ? ["Still in", "bad", who] : ["Out at once", "good", who]));
+  const cells = exchanges.map(({ user }) => (user ? ["Still gets in", "bad", who] : ["Out at once", "good", who]));
   const cell = fill(row, cells)[TOKEN_ALONE];
 
   // By the token's own times, because this device's clock may differ from the servers'.

@@ -67,14 +67,14 @@ function summary(visits) {
   if (visits.every(({ user }) => user)) return "All three cures know you.";
   if (visits.every(({ server }) => !server)) return "No server answered you.";
 
-  const sentence = (start, holds) => {
+  const sentence = (outcome, holds) => {
     const names = visits.filter(holds).map(({ site }) => NAMES[site]);
-    return names.length > 0 ? [`${start} with ${list(names)}.`] : [];
+    return names.length > 0 ? [`With ${list(names)}, ${outcome}.`] : [];
   };
   return [
-    ...sentence("You are a stranger", (visit) => isAnswered(visit) && !visit.user),
-    ...sentence("You get an error", (visit) => !isAnswered(visit)),
-    ...sentence("You are known", (visit) => visit.user),
+    ...sentence("you are a stranger", (visit) => isAnswered(visit) && !visit.user),
+    ...sentence("you get an error", (visit) => !isAnswered(visit)),
+    ...sentence("you are known", (visit) => visit.user),
   ].join(" ");
 }
 
@@ -158,7 +158,7 @@ function show() {
     put($('[data-row="time"]', card), `${(median_us / 1000).toFixed(1)} ms`);
     put($('[data-row="failed"]', card), `${(100 * failed / Math.max(asked, 1)).toFixed(1)} %`);
   }
-  const build = lab.debug_build ? ", in a debug build" : "";
+  const build = lab.debug_build ? ", in an unoptimised build" : "";
   put($("#timing-note"), `Response times are the median of the last 100 requests${build}.`);
 
   for (const { way, card } of costs) showCount($('[data-row="now"]', card), lab.ways[way].visitors);
@@ -201,7 +201,7 @@ export function build() {
   onPress($("#visit-cures"), visitOften);
 
   const rows = Object.entries(EXPERIMENTS).map(([id, { label }]) => [id, label]);
-  costs = columns("#costs", [["now", "Signed in now"], ...rows]);
+  costs = columns("#costs", [["now", "Known now"], ...rows]);
   for (const { card } of costs) card.append($(".price", card));
   for (const id of Object.keys(EXPERIMENTS)) onPress($(`#${id}`), () => experiment(id));
   for (const button of $$("#switches button")) onPress(button, () => toggle(button.dataset.place));

@@ -11,7 +11,7 @@ const TYPING_PAUSE = 250;
 
 /** The fields of the servers' tokens, in groups with a heading each. */
 const FIELDS = {
-  header: [["", { alg: "how it is signed", typ: "a JWT access token" }]],
+  header: [["", { alg: "how it is signed", typ: "a JWT that gives access" }]],
   payload: [
     [
       "Registered claims: the JWT standard defines them",
@@ -25,10 +25,10 @@ const FIELDS = {
       },
     ],
     [
-      "Public claims: other standards, listed by IANA",
-      { sid: "its session’s id", client_id: "the app that got it", auth_time: "signed in at", amr: "how: by password" },
+      "Public claims: other standards define them",
+      { sid: "a session’s id, for step 8", client_id: "the app that got it", auth_time: "you last signed in at", amr: "how: by password" },
     ],
-    ["Private claims: an application’s own", { "session:generation": "counts revocations" }],
+    ["Private claims: an application’s own", { "session:generation": "counts revocations, for step 8" }],
   ],
 };
 /** The claims that count seconds since 1970. */

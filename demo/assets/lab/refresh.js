@@ -188,7 +188,7 @@ async function replay() {
   if (!wasLive) return ["Both were refused, because the session had ended before.", "Sign the phone in again."];
 
   return [
-    "A token that turns up twice has been copied. The server cannot tell who is who, so it ended the session for both.",
+    "A refresh token that turns up twice has been copied. The server cannot tell who is who, so it ended the session for both.",
     "The last access token works until it expires, and then only the password helps. So most requests need no store, " +
       "and yet access can be taken back.",
   ];

@@ -134,7 +134,7 @@ export async function accessToken() {
  * @returns {[text: string, tone: "yes" | "no" | "none"]}
  */
 export function verdict(exchange) {
-  if (!isAnswered(exchange)) return ["no answer", "none"];
+  if (!isAnswered(exchange)) return [exchange.server ? "an error" : "no answer", "none"];
   if (exchange.status >= 400) return [`${exchange.status} refused`, "no"];
   if (exchange.body.access_token) return ["a new pair", "yes"];
   return exchange.user ? [exchange.user, "yes"] : ["a stranger", "no"];

@@ -217,7 +217,7 @@ async fn the_cures_work_and_have_a_price(tab: &Tab, lab: &Lab, chromium: &Chromi
     finish(tab, 5).await;
 
     let stranger =
-        "You are a stranger with sticky sessions. You are known with clustering and storage.";
+        "With sticky sessions, you are a stranger. With clustering and storage, you are known.";
     press(tab, "#kill-yours", stranger).await;
     signed_in(tab, [20, 30, 30]).await;
     dots(tab, ".lost", [11, 0, 0]).await;
@@ -256,7 +256,7 @@ async fn an_edited_token_is_refused(tab: &Tab) {
 }
 
 async fn a_token_cannot_be_taken_back(tab: &Tab) {
-    let (is_in, is_out) = ("Still in", "Out at once");
+    let (is_in, is_out) = ("Still gets in", "Out at once");
     let (none, one) = ("0 store calls", "1 store call");
     for (row, sentence, cells) in [
         ("asked", "All four know you.", [none, one, none, one]),
@@ -463,16 +463,24 @@ mod timing {
         for (experiment, you, visitors) in [
             (
                 "kill-yours",
-                "a stranger with sticky sessions.",
+                "With sticky sessions, you are a stranger.",
                 [20, 30, 30],
             ),
-            ("restart", "a stranger with sticky sessions.", [0, 30, 30]),
+            (
+                "restart",
+                "With sticky sessions, you are a stranger.",
+                [0, 30, 30],
+            ),
             (
                 "kill-all",
-                "a stranger with sticky sessions and clustering.",
+                "With sticky sessions and clustering, you are a stranger.",
                 [0, 0, 30],
             ),
-            ("kill-storage", "an error with storage.", [30, 30, 0]),
+            (
+                "kill-storage",
+                "With storage, you get an error.",
+                [30, 30, 0],
+            ),
         ] {
             press(&tab, &format!("#{experiment}"), you).await;
             counts(&tab, experiment, visitors).await;
