@@ -7,6 +7,7 @@ use futures_util::FutureExt;
 use session_core::Clock;
 use session_core::store::{Freshness, LoadOutcome, SessionId, SessionStore, Status, StoreStatus};
 
+use super::users::Answer;
 use super::world::{PRODUCTION, Verdict, World};
 use crate::net::MAX_NODES;
 use crate::{ClusterStore, Obstacle};
@@ -15,6 +16,8 @@ use crate::{ClusterStore, Obstacle};
 pub(super) const SETTLE: u64 = 12;
 /// The seconds in which a cluster must recover once the world is healthy.
 const RECOVERY: u64 = 60;
+/// The seconds for which a lost node may keep clients waiting.
+const LOSS: u64 = 4 * 60;
 
 /// Returns a node's own copy of a session, if that is live by the node's clock.
 pub(super) fn copy_in(store: &ClusterStore, id: SessionId) -> LoadOutcome {
@@ -26,7 +29,7 @@ pub(super) fn copy_in(store: &ClusterStore, id: SessionId) -> LoadOutcome {
 }
 
 impl World {
-    fn copy_of(&self, machine: usize, id: SessionId) -> LoadOutcome {
+    pub(super) fn copy_of(&self, machine: usize, id: SessionId) -> LoadOutcome {
         self.inspect(machine, |store| copy_in(store, id))
     }
 
@@ -136,6 +139,7 @@ impl World {
                 .unwrap()
                 .unwrap();
 
+            self.check_no_false_alarm(machine)?;
             for member in self.inspect(machine, ClusterStore::members) {
                 let is_stuck = serving.iter().any(|other| {
                     self.machines[*other].addr == member.address
@@ -151,6 +155,26 @@ impl World {
                     return Err(format!("{name} is silent about {member:?}: {warnings:?}"));
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Checks that a node reports no live peer as lost, and no right clock as wrong.
+    fn check_no_false_alarm(&self, machine: usize) -> Verdict {
+        let name = &self.machines[machine].name;
+        let members = self.inspect(machine, ClusterStore::members);
+        if let Some(member) = members.iter().find(|peer| peer.is_stalled && !peer.is_up) {
+            return Err(format!(
+                "{name} knows that {} lives, and reports it as lost",
+                member.node
+            ));
+        }
+
+        let is_right = self.machines[machine].clock.offset() == 0 && !self.have_clocks_conspired;
+        let has_witness = members.iter().any(|peer| peer.is_ready && !peer.is_stalled);
+        let jump = self.inspect(machine, |store| store.node().clock_jump());
+        if is_right && has_witness && jump.is_some() {
+            return Err(format!("{name} takes its right clock for wrong"));
         }
         Ok(())
     }
@@ -178,6 +202,7 @@ impl World {
         let machines: Vec<_> = (0..self.machines.len()).collect();
         let mut network = self.network.lock();
         network.cut_off.clear();
+        network.beyond.clear();
         network.narrow.clear();
         network.outages.clear();
         drop(network);
@@ -191,6 +216,7 @@ impl World {
         strays.retain(|machine| self.is_running(*machine) && !self.is_wanted(*machine));
         if !strays.is_empty() {
             self.wait(SETTLE);
+            self.restart_among_slow_members();
             self.look_up_ended();
             self.check_ends()?;
         }
@@ -203,10 +229,63 @@ impl World {
             }
         }
 
-        self.wait_until(RECOVERY, Self::are_linked);
+        if self.wait_until(RECOVERY, Self::are_linked) && self.have_majority() {
+            self.check_clients()?;
+        }
         self.forget_lost();
         if !self.wait_until(RECOVERY, |world| world.are_linked() && world.are_at_rest()) {
             return Err(format!("the cluster does not recover: {}", self.describe()));
+        }
+        Ok(())
+    }
+
+    /// Restarts a member while the others answer a second late, so that it hears strays first.
+    fn restart_among_slow_members(&mut self) {
+        let serving = self.serving();
+        let [machine, _, ..] = serving[..] else {
+            return;
+        };
+
+        self.stop(machine);
+        let others = serving[1..].iter().map(|other| self.machines[*other].addr);
+        self.network.lock().slow.extend(others);
+        self.start(machine);
+        self.wait(1);
+
+        self.network.lock().slow.clear();
+        self.wait(SETTLE);
+    }
+
+    /// Returns true if the members outnumber the lost nodes. Otherwise no node can tell whether it
+    /// is on the small side of a partition.
+    fn have_majority(&self) -> bool {
+        self.members.iter().all(|machine| {
+            let known = 1 + self.inspect(*machine, ClusterStore::members).len();
+            2 * self.members.len() > known
+        })
+    }
+
+    /// Checks that, without an operator, no client of a healthy cluster is left to try again, and
+    /// that nobody is signed out who has not asked for it.
+    fn check_clients(&mut self) -> Verdict {
+        let until = self.now() + LOSS * 1_000;
+        let expired = self.expired.clone().unwrap();
+        for machine in self.members.clone() {
+            while self.present(machine, expired.clone()).0 != Answer::SignedOut {
+                if self.now() > until {
+                    return Err("an expired phone is never asked for its password".to_owned());
+                }
+                self.wait(1);
+            }
+        }
+
+        for account in 0..self.accounts.len() {
+            let machine = self.members[account % self.members.len()];
+            if self.visit(machine, account)? == Answer::TryAgain {
+                return Err(format!(
+                    "user {account} is not answered by a healthy cluster"
+                ));
+            }
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! The things that an operator and the world do to a cluster.
 
+use super::checks::SETTLE;
 use super::network::Outage;
 use super::world::{STAGING, Verdict, World};
 use crate::ClusterStore;
@@ -13,6 +14,8 @@ pub(super) const YEARS: i64 = 10 * 365 * 24 * HOUR;
 const MOMENT: u64 = 5;
 /// The seconds for which an operator waits until a node is ready.
 const PATIENCE: u64 = 20;
+/// The seconds for which a virtual machine is paused: more than clocks may differ.
+const PAUSE: u64 = 25;
 
 /// The duration of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +41,13 @@ pub(super) enum Event {
     /// The same, but each is replaced by a machine with a new name.
     Redeploy,
     CutOff(Lasts),
+    /// Half of the nodes, from this one on, are partitioned from the rest.
+    Split,
+    /// The node is partitioned, and hands over to a new one on its side. The others forget it.
+    HandOverBeyond,
     Suspend(Lasts),
+    /// The node's virtual machine is paused, and its uptime with it.
+    Pause,
     BreakOneWay(Outage),
     BreakLink(Outage),
     /// Large packets vanish on the way to the node.
@@ -52,13 +61,18 @@ pub(super) enum Event {
     Staging {
         is_namesake: bool,
     },
+    /// The node's only seed is removed. Later it crashes, and restarts.
+    LoseSeed {
+        /// False if the others are updated in between, and no longer know the seed.
+        is_remembered: bool,
+    },
     /// So many nodes with new names join and crash.
     Crashes(usize),
 }
 
 impl Event {
     /// The events of which stories are made.
-    pub(super) const ALL: [Self; 27] = [
+    pub(super) const ALL: [Self; 31] = [
         Self::Restart,
         Self::Kill,
         Self::Replace,
@@ -69,8 +83,11 @@ impl Event {
         Self::Redeploy,
         Self::CutOff(Lasts::Moment),
         Self::CutOff(Lasts::Long),
+        Self::Split,
+        Self::HandOverBeyond,
         Self::Suspend(Lasts::Moment),
         Self::Suspend(Lasts::Long),
+        Self::Pause,
         Self::BreakOneWay(Outage::Drops),
         Self::BreakOneWay(Outage::Filters),
         Self::BreakLink(Outage::Drops),
@@ -86,6 +103,9 @@ impl Event {
         Self::BootWithAllClocks(MINUTES),
         Self::Staging { is_namesake: false },
         Self::Staging { is_namesake: true },
+        Self::LoseSeed {
+            is_remembered: true,
+        },
     ];
 
     /// Returns true if the event does not concern one node in particular.
@@ -120,13 +140,13 @@ impl World {
                     world.network.lock().cut_off.remove(&addr);
                 })?;
             }
+            Event::Split => self.split(position),
+            Event::HandOverBeyond => self.hand_over_beyond(position)?,
             Event::Suspend(lasts) => {
-                let now = self.now();
-                if let Some(process) = &mut self.machines[machine].process {
-                    process.suspended_at.get_or_insert(now);
-                }
+                self.suspend(machine);
                 self.end(lasts, |world| world.resume(machine))?;
             }
+            Event::Pause => self.pause(machine, PAUSE),
             Event::BreakOneWay(outage) => self.network.lock().break_path(addr, next, outage),
             Event::BreakLink(outage) => {
                 let mut network = self.network.lock();
@@ -143,6 +163,7 @@ impl World {
                 self.boot_with_clocks(machine, &self.members.clone(), offset)?;
             }
             Event::Staging { is_namesake } => self.start_staging(position, is_namesake)?,
+            Event::LoseSeed { is_remembered } => self.lose_seed(machine, is_remembered)?,
             Event::Crashes(count) => self.crash_newcomers(count)?,
         }
         Ok(())
@@ -198,7 +219,9 @@ impl World {
     /// Returns true if the operator can log in to the machine.
     fn is_reachable(&self, machine: usize) -> bool {
         let addr = self.machines[machine].addr;
-        self.is_running(machine) && !self.network.lock().cut_off.contains(&addr)
+        let network = self.network.lock();
+        let is_partitioned = network.cut_off.contains(&addr) || network.beyond.contains(&addr);
+        self.is_running(machine) && !is_partitioned
     }
 
     /// Kills a machine's process and switches the machine off.
@@ -240,6 +263,29 @@ impl World {
                 self.forget_at(other, self.machines[machine].name.clone());
             }
         }
+    }
+
+    fn split(&self, position: usize) {
+        let members = self.members.iter().cycle().skip(position);
+        let half = members.take(self.members.len().div_ceil(2));
+        let addrs = half.map(|machine| self.machines[*machine].addr);
+        self.network.lock().beyond.extend(addrs);
+    }
+
+    fn hand_over_beyond(&mut self, position: usize) -> Verdict {
+        let old = self.members[position];
+        let new = self.add_machine();
+        let addrs = [old, new].map(|machine| self.machines[machine].addr);
+        self.network.lock().beyond.extend(addrs);
+
+        self.members.push(new);
+        self.launch(new)?;
+        self.stop(old);
+        self.destroy(old);
+        self.members.swap_remove(position);
+
+        self.forget(old);
+        Ok(())
     }
 
     pub(super) fn forget_at(&mut self, machine: usize, name: String) {
@@ -308,6 +354,45 @@ impl World {
             self.start(machine);
         }
         Ok(())
+    }
+
+    fn lose_seed(&mut self, machine: usize, is_remembered: bool) -> Verdict {
+        if self.has_fault() {
+            return Ok(());
+        }
+
+        self.add()?;
+        let seed = self.members[self.members.len() - 1];
+        let addr = self.machines[seed].addr.to_string();
+        let start = |world: &mut Self| {
+            world.start_with(machine, |builder| builder.seeds([addr.as_str()]));
+        };
+        self.stop(machine);
+        start(self);
+        self.wait(SETTLE);
+
+        self.stop(seed);
+        self.members.pop();
+        for other in self.members.clone() {
+            if other != machine && !is_remembered {
+                self.restart(other)?;
+            }
+        }
+
+        self.kill(machine);
+        start(self);
+        self.wait_until(PATIENCE, |world| world.is_serving(machine));
+        if self.inspect(machine, ClusterStore::started_alone) {
+            return Err("a node starts empty while its cluster calls it".to_owned());
+        }
+
+        // The operator corrects the seeds.
+        if is_remembered {
+            self.await_ready(machine)?;
+            self.list(machine);
+            return Ok(());
+        }
+        self.restart(machine)
     }
 
     fn crash_newcomers(&mut self, count: usize) -> Verdict {

@@ -63,6 +63,7 @@ impl Story {
             return Err("the cluster does not start".to_owned());
         }
 
+        world.sign_in_briefly(world.members[0]);
         // Enough users that some who were there from the start sign out after each event.
         for machine in world.serving() {
             for _ in 0..2 * self.events.len() + 2 {
@@ -119,13 +120,34 @@ fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
         &[cut_off, update],
         &[(Event::Suspend(Lasts::Long), 2), redeploy],
         &[cut_off, (Event::Forget, 2), update],
+        &[(Event::HandOverBeyond, 2)],
         &[(Event::SetClock(HOUR, Lasts::Moment), 2)],
+        &[(ahead, 0)],
         &[(ahead, 2)],
         &[(ahead, 0), (ahead, 1), (Event::Restart, 0)],
         &[(Event::SetClock(-YEARS, Lasts::Long), 2)],
         &[(Event::SetClock(YEARS, Lasts::Moment), 2)],
         &[(Event::Staging { is_namesake: false }, 2)],
         &[(Event::Staging { is_namesake: true }, 2)],
+        &[(
+            Event::LoseSeed {
+                is_remembered: true,
+            },
+            2,
+        )],
+        &[(
+            Event::LoseSeed {
+                is_remembered: false,
+            },
+            2,
+        )],
+        &[(Event::Kill, 2), (Event::Remove, 2)],
+        &[
+            (Event::Add, 0),
+            (Event::Kill, 3),
+            (Event::Pause, 2),
+            (Event::Restart, 0),
+        ],
         &[(Event::BreakLink(Outage::Drops), 0)],
         &[(Event::BreakLink(Outage::Rejects), 0)],
         &[(Event::LoseLargePackets, 1)],

@@ -66,9 +66,17 @@ impl Host {
 
     pub(crate) fn resolve(&self, name: &str) -> HashSet<SocketAddr> {
         let network = self.network.lock();
-        let records = network.dns.iter().filter(|(_, known)| **known == name);
+        let is_listed = |record: &Record| record.name == name && record.from <= network.now;
+        let records = network.dns.iter().filter(|(_, record)| is_listed(record));
         records.map(|(addr, _)| *addr).collect()
     }
+}
+
+/// The entry of an address in the DNS.
+pub(super) struct Record {
+    pub(super) name: &'static str,
+    /// The time from which answers include it.
+    pub(super) from: u64,
 }
 
 /// A fault of the path from one host to another.
@@ -88,13 +96,18 @@ pub(super) struct Network {
     pub(super) hosts: BTreeSet<SocketAddr>,
     /// The hosts that are cut off from all others.
     pub(super) cut_off: BTreeSet<SocketAddr>,
+    /// The hosts beyond a partition, which reach only each other.
+    pub(super) beyond: BTreeSet<SocketAddr>,
+    /// The hosts whose writes are held back.
+    pub(super) slow: BTreeSet<SocketAddr>,
     /// The hosts on the way to which large packets vanish.
     pub(super) narrow: BTreeSet<SocketAddr>,
     pub(super) outages: BTreeMap<(SocketAddr, SocketAddr), Outage>,
-    /// The name under which each address is listed.
-    pub(super) dns: BTreeMap<SocketAddr, &'static str>,
+    pub(super) dns: BTreeMap<SocketAddr, Record>,
     /// The number of attempts to connect.
     pub(super) dials: usize,
+    /// The time of the last delivery.
+    now: u64,
     listeners: BTreeMap<SocketAddr, UnboundedSender<(Socket, SocketAddr)>>,
     pipes: Vec<(SocketAddr, SocketAddr, Arc<Mutex<Pipe>>)>,
 }
@@ -104,7 +117,8 @@ impl Network {
     pub(super) fn passes(&self, from: SocketAddr, to: SocketAddr) -> bool {
         let is_attached = |host| self.hosts.contains(&host) && !self.cut_off.contains(&host);
         let drops = self.outages.get(&(from, to)) == Some(&Outage::Drops);
-        from == to || is_attached(from) && is_attached(to) && !drops
+        let is_one_side = self.beyond.contains(&from) == self.beyond.contains(&to);
+        from == to || is_attached(from) && is_attached(to) && is_one_side && !drops
     }
 
     /// Returns the answer to a request to connect, if one arrives.
@@ -155,11 +169,13 @@ impl Network {
     }
 
     /// Delivers all writes whose path is open. The others wait, as TCP would retransmit them.
-    pub(super) fn deliver(&mut self) {
+    pub(super) fn deliver(&mut self, now: u64) {
+        self.now = now;
         self.pipes.retain(|(.., pipe)| Arc::strong_count(pipe) > 1);
         for (from, to, pipe) in &self.pipes {
             let mut pipe = pipe.lock();
-            if pipe.in_flight.is_empty() && !pipe.is_shut || !self.passes(*from, *to) {
+            let is_idle = pipe.in_flight.is_empty() && !pipe.is_shut;
+            if is_idle || self.slow.contains(from) || !self.passes(*from, *to) {
                 continue;
             }
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use session_core::store::record::{EntryName, SessionSecret};
-use session_core::store::{
-    Change, Freshness, LoadOutcome, NewRecord, Remember, SessionId, SessionStore, Sharding,
-    SignInOutcome, Subject,
+use session_core::adapter::{CookieAction, HandlerOutcome, Presented, Repeats};
+use session_core::store::record::EntryName;
+use session_core::store::{Change, LoadOutcome, Record, SessionId, SessionStore, Subject};
+use session_core::{
+    JsonText, SessionError, SessionHandle, Sessions, SignIn, Timeouts, Verdict as CookieVerdict,
 };
-use session_core::{JsonText, Timeouts};
 
 use super::checks::copy_in;
 use super::events::HOUR;
@@ -19,6 +19,14 @@ use crate::state::Incarnation;
 /// The lifetime of a session: longer than a story, and shorter than the error of a wrong clock.
 const LIFETIME: Duration = Duration::from_secs(50 * 60);
 
+/// The lifetime of the one session that expires during a story.
+const BRIEF: Duration = Duration::from_secs(2);
+/// A phone may repeat a token for as long as it has not used the successor.
+const REPEATS: Repeats = Repeats {
+    window: Duration::from_secs(30),
+    forgive: true,
+};
+
 /// An operation: its origin and its number.
 pub(super) type Operation = (Incarnation, u64);
 
@@ -26,9 +34,89 @@ pub(super) type Operation = (Incarnation, u64);
 pub(super) struct Account {
     pub(super) id: SessionId,
     subject: Subject,
+    credential: Credential,
     pub(super) signed_in: Operation,
     /// The sign-out, if it was confirmed.
     pub(super) signed_out: Option<Operation>,
+}
+
+/// The proof of a session that a client holds.
+#[derive(Clone)]
+pub(super) enum Credential {
+    Cookie(String),
+    /// A refresh token, as it is after its signature was checked.
+    Token(SessionId, u32),
+}
+
+/// The answer to a client that presents its credential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    Served,
+    SignedOut,
+    /// A 503, or a page without the session. The client keeps its credential.
+    TryAgain,
+}
+
+impl Credential {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the simulated phone has no signature that could be checked"
+    )]
+    fn open(&self, sessions: &Sessions) -> SessionHandle {
+        sessions.open(match self {
+            Self::Cookie(cookie) => sessions.read([cookie.as_bytes()]),
+            Self::Token(id, number) => Presented::vouched(*id).with_refresh_number(*number),
+        })
+    }
+
+    /// Views a page, or trades the token for the next.
+    async fn present(&mut self, sessions: &Sessions) -> Answer {
+        let session = self.open(sessions);
+        let answer = match self {
+            Self::Cookie(_) => match session.verdict().await {
+                Ok(CookieVerdict::Accepted) => Answer::Served,
+                Ok(CookieVerdict::Uncertain) | Err(_) => Answer::TryAgain,
+                Ok(_) => Answer::SignedOut,
+            },
+            Self::Token(_, number) => match session.rotate(*number, REPEATS).await {
+                Ok(next) => {
+                    *number = next;
+                    Answer::Served
+                }
+                Err(SessionError::Store(_)) => Answer::TryAgain,
+                Err(_) => Answer::SignedOut,
+            },
+        };
+        session.commit(HandlerOutcome::Answered).await;
+        answer
+    }
+
+    /// Signs out. Returns true if that is confirmed.
+    async fn sign_out(&self, sessions: &Sessions) -> bool {
+        let session = self.open(sessions);
+        session.sign_out().await.is_ok()
+            && !matches!(session.verdict().await, Ok(CookieVerdict::Uncertain))
+    }
+}
+
+/// Signs a user in. Returns the session and its cookie, unless that has failed.
+async fn sign_in(
+    sessions: Sessions,
+    user: Subject,
+    lifetime: Duration,
+) -> Option<(SessionId, Record, String)> {
+    let timeouts = Timeouts::new(lifetime).without_idle().without_renewal();
+    let session = sessions.open(Presented::nothing());
+    let ticket = sessions.begin_sign_in(&user).await.ok()?;
+    let sign_in = SignIn::new(ticket).timeouts(timeouts);
+    session.sign_in(sign_in).await.ok()?;
+
+    let id = session.id().await.ok()??;
+    let record = session.record().await.ok()??;
+    match session.commit(HandlerOutcome::Answered).await.cookie {
+        CookieAction::Set { token, .. } => Some((id, record, sessions.encode(&token))),
+        CookieAction::Keep | CookieAction::Remove => None,
+    }
 }
 
 impl World {
@@ -40,8 +128,8 @@ impl World {
             self.sign_in(machine);
             self.write(machine);
             self.sign_out(machine, is_settled)?;
-            if is_settled {
-                self.visit(machine)?;
+            if is_settled && let Some(account) = self.oldest_user(machine) {
+                self.visit(machine, account)?;
             }
         }
         self.check_ends()
@@ -49,33 +137,41 @@ impl World {
 
     pub(super) fn sign_in(&mut self, machine: usize) {
         let subject = Subject::new(format!("user {}", self.rng.u64(..))).unwrap();
-        let id = SessionId::generate(Sharding::default().shard_of(&subject));
-        let secret = SessionSecret::generate().hash();
-        let new = NewRecord::new(secret, Timeouts::new(LIFETIME).without_idle());
-
         let user = subject.clone();
-        let outcome = self.call(machine, |store| async move {
-            let ticket = store.ticket(&user).await?;
-            store.sign_in(&ticket, id, &new, None).await
-        });
+        let signed_in = self.request(machine, |sessions| sign_in(sessions, user, LIFETIME));
+        let Some((id, record, cookie)) = signed_in else {
+            return;
+        };
 
         let known = self.ledger.get(id);
         known.subject = Some(subject.clone());
-        known.secrets.push(secret);
+        known.secrets.extend(record.slots().map(|slot| slot.hash));
         known.lives_until = u64::MAX;
         known.dead_from = u64::MAX;
         // By a clock that is behind, it begins and expires in the past.
         known.may_be_over = self.machines[machine].clock.offset() < 0;
+        self.ledger.acknowledge(Acked::Created(id));
 
-        if matches!(outcome, Ok(SignInOutcome::Admitted { .. })) {
-            self.ledger.acknowledge(Acked::Created(id));
-            self.accounts.push(Account {
-                id,
-                subject,
-                signed_in: self.last_operation(machine),
-                signed_out: None,
-            });
-        }
+        let credential = if self.accounts.len().is_multiple_of(2) {
+            Credential::Cookie(cookie)
+        } else {
+            Credential::Token(id, 0)
+        };
+        self.accounts.push(Account {
+            id,
+            subject,
+            credential,
+            signed_in: self.last_operation(machine),
+            signed_out: None,
+        });
+    }
+
+    /// Signs in the phone whose session expires.
+    pub(super) fn sign_in_briefly(&mut self, machine: usize) {
+        let user = Subject::new("phone").unwrap();
+        let signed_in = self.request(machine, |sessions| sign_in(sessions, user, BRIEF));
+        let (id, ..) = signed_in.unwrap();
+        self.expired = Some(Credential::Token(id, 0));
     }
 
     /// Writes a value that needs a large packet to the newest session.
@@ -100,17 +196,29 @@ impl World {
         self.accounts.iter().position(is_signed_in)
     }
 
-    /// Loads a session. An error keeps the user's cookie, but an answer must be right.
-    fn visit(&mut self, machine: usize) -> Verdict {
-        let Some(account) = self.oldest_user(machine) else {
-            return Ok(());
-        };
+    /// Returns the answer to a client, and the credential that it holds afterwards.
+    pub(super) fn present(
+        &mut self,
+        machine: usize,
+        mut credential: Credential,
+    ) -> (Answer, Credential) {
+        self.request(machine, |sessions| async move {
+            (credential.present(&sessions).await, credential)
+        })
+    }
+
+    /// Sends a user to a node. It may tell them to try again, but any other answer must be right.
+    pub(super) fn visit(&mut self, machine: usize, account: usize) -> Result<Answer, String> {
+        let (answer, credential) = self.present(machine, self.accounts[account].credential.clone());
+        self.accounts[account].credential = credential;
 
         let id = self.accounts[account].id;
-        let loaded = self.call(machine, |store| async move {
-            store.load(id, Freshness::Any).await
-        });
-        loaded.map_or(Ok(()), |answer| self.check_answer(machine, id, &answer))
+        match answer {
+            Answer::Served => self.check_answer(machine, id, &self.copy_of(machine, id))?,
+            Answer::SignedOut => self.check_answer(machine, id, &LoadOutcome::Absent)?,
+            Answer::TryAgain => {}
+        }
+        Ok(answer)
     }
 
     fn sign_out(&mut self, machine: usize, is_settled: bool) -> Verdict {
@@ -119,19 +227,20 @@ impl World {
         };
         let id = self.accounts[account].id;
         let subject = self.accounts[account].subject.clone();
+        let credential = self.accounts[account].credential.clone();
         self.ledger.get(id).may_be_over = true;
 
-        let is_everywhere = account % 2 == 1;
+        let is_everywhere = account % 3 == 2;
         let stores: Vec<_> = self
             .serving()
             .into_iter()
             .map(|other| (other, self.inspect(other, ClusterStore::clone)))
             .collect();
-        let (outcome, holders) = self.call(machine, |store| async move {
-            let outcome = if is_everywhere {
-                store.revoke(&subject, None).await.map(drop)
+        let (is_confirmed, holders) = self.request(machine, |sessions| async move {
+            let is_confirmed = if is_everywhere {
+                sessions.sign_out_everywhere(&subject, None).await.is_ok()
             } else {
-                store.delete(id, Remember::Id).await.map(drop)
+                credential.sign_out(&sessions).await
             };
 
             // Look at once: the end may reach the others a moment later.
@@ -140,15 +249,15 @@ impl World {
                 .filter(|(_, store)| matches!(copy_in(store, id), LoadOutcome::Live(_)))
                 .map(|(other, _)| *other)
                 .collect();
-            (outcome, holders)
+            (is_confirmed, holders)
         });
 
-        if outcome.is_ok() {
+        if is_confirmed {
             self.ledger.acknowledge(Acked::Ended(id));
             self.accounts[account].signed_out = Some(self.last_operation(machine));
         }
         if is_settled {
-            self.check_sign_out(machine, &holders, outcome.is_ok())?;
+            self.check_sign_out(machine, &holders, is_confirmed)?;
         }
         Ok(())
     }

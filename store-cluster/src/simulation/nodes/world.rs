@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::Mutex;
-use session_core::{Clock, Timestamp};
+use session_core::{Clock, Sessions, Timestamp};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{advance, sleep};
 
-use super::network::{self, Host, Network};
-use super::users::Account;
-use crate::ClusterStore;
+use super::network::{self, Host, Network, Record};
+use super::users::{Account, Credential};
 use crate::simulation::ledger::Ledger;
+use crate::{ClusterStore, ClusterStoreBuilder};
 
 /// The start of a story, in milliseconds since 1970.
 const EPOCH: u64 = 2_000_000_000_000;
@@ -26,6 +26,8 @@ const EPOCH: u64 = 2_000_000_000_000;
 const STEP: u64 = 50;
 /// The length of a step while a caller waits.
 const CALL_STEP: u64 = 20;
+/// The milliseconds after the start of a process from which the DNS lists it.
+const DNS_LAG: u64 = 5_000;
 
 /// The DNS name of the cluster under test.
 pub(super) const PRODUCTION: &str = "shop.production:7001";
@@ -63,6 +65,7 @@ impl Clock for WallClock {
 pub(super) struct Machine {
     pub(super) name: String,
     pub(super) addr: SocketAddr,
+    /// The name under which the DNS lists it, and which is its seed.
     pub(super) seed: &'static str,
     pub(super) clock: Arc<WallClock>,
     pub(super) process: Option<Process>,
@@ -70,6 +73,7 @@ pub(super) struct Machine {
 
 pub(super) struct Process {
     pub(super) store: ClusterStore,
+    pub(super) sessions: Sessions,
     runtime: Runtime,
     /// The time at which it was suspended.
     pub(super) suspended_at: Option<u64>,
@@ -86,6 +90,8 @@ pub(super) struct World {
     pub(super) members: Vec<usize>,
     pub(super) ledger: Ledger,
     pub(super) accounts: Vec<Account>,
+    /// The token of a phone whose session has expired.
+    pub(super) expired: Option<Credential>,
     /// True once two clocks have been ahead together, and may have agreed on a wrong start time.
     pub(super) have_clocks_conspired: bool,
     elapsed: Arc<AtomicU64>,
@@ -106,6 +112,7 @@ impl World {
             members: Vec::new(),
             ledger: Ledger::default(),
             accounts: Vec::new(),
+            expired: None,
             have_clocks_conspired: false,
             elapsed: Arc::default(),
         }
@@ -135,25 +142,47 @@ impl World {
     }
 
     pub(super) fn start(&mut self, machine: usize) {
+        self.list(machine);
+        let seed = self.machines[machine].seed;
+        self.start_with(machine, |builder| builder.seeds([seed]).expected_nodes(2));
+    }
+
+    /// Adds a machine to the DNS.
+    pub(super) fn list(&self, machine: usize) {
+        let Machine { addr, seed, .. } = self.machines[machine];
+        let record = Record {
+            name: seed,
+            from: self.now() + DNS_LAG,
+        };
+        self.network.lock().dns.insert(addr, record);
+    }
+
+    /// Starts a process that the DNS does not list.
+    pub(super) fn start_with(
+        &mut self,
+        machine: usize,
+        configure: impl FnOnce(ClusterStoreBuilder) -> ClusterStoreBuilder,
+    ) {
         self.enter(machine);
         let machine = &mut self.machines[machine];
-        let mut network = self.network.lock();
-        network.hosts.insert(machine.addr);
-        network.dns.insert(machine.addr, machine.seed);
-        drop(network);
+        self.network.lock().hosts.insert(machine.addr);
 
-        let builder = ClusterStore::builder("shop")
+        let builder = configure(ClusterStore::builder("shop"))
             .listen(&machine.addr.to_string())
             .node(&machine.name)
-            .seeds([machine.seed])
-            .expected_nodes(2)
             .max_bytes(usize::MAX)
             .clock(Arc::clone(&machine.clock))
             .insecure_plaintext();
         let mut runtime = Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+        let store = runtime.block_on(builder.start()).unwrap();
+
+        let sessions = Sessions::builder(store.clone())
+            .clock(Arc::clone(&machine.clock))
+            .upkeep(None);
         machine.process = Some(Process {
-            store: runtime.block_on(builder.start()).unwrap(),
+            store,
+            sessions: runtime.block_on(async { sessions.build() }),
             runtime,
             suspended_at: None,
             is_dismissed: false,
@@ -175,6 +204,25 @@ impl World {
             let _ = self.call(machine, ClusterStore::leave);
         }
         self.kill(machine);
+    }
+
+    pub(super) fn suspend(&mut self, machine: usize) {
+        let now = self.now();
+        if let Some(process) = &mut self.machines[machine].process {
+            process.suspended_at.get_or_insert(now);
+        }
+    }
+
+    /// Pauses a virtual machine. Unlike that of a suspended process, its uptime stands still.
+    pub(super) fn pause(&mut self, machine: usize, seconds: u64) {
+        if !self.is_running(machine) {
+            return;
+        }
+
+        self.suspend(machine);
+        self.wait(seconds);
+        let process = self.machines[machine].process.as_mut().unwrap();
+        process.suspended_at = None;
     }
 
     pub(super) fn resume(&mut self, machine: usize) {
@@ -237,6 +285,20 @@ impl World {
         task.now_or_never().unwrap().unwrap()
     }
 
+    /// Serves a request in a running process, and lets time pass until it is answered.
+    pub(super) fn request<F>(
+        &mut self,
+        machine: usize,
+        handle: impl FnOnce(Sessions) -> F,
+    ) -> F::Output
+    where
+        F: Future<Output: Send + 'static> + Send + 'static,
+    {
+        let process = self.machines[machine].process.as_ref().unwrap();
+        let sessions = process.sessions.clone();
+        self.call(machine, |_| handle(sessions))
+    }
+
     pub(super) fn wait(&mut self, seconds: u64) {
         self.wait_until(seconds, |_| false);
     }
@@ -254,7 +316,7 @@ impl World {
     }
 
     fn step(&mut self, millis: u64) {
-        self.network.lock().deliver();
+        self.network.lock().deliver(self.now());
         for (index, machine) in self.machines.iter().enumerate() {
             if let Some(process) = &machine.process
                 && process.suspended_at.is_none()
