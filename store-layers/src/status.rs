@@ -39,6 +39,7 @@ async fn combined(stores: &Stores<'_>, facts: &CombinedFacts) -> Result<StoreSta
     let all_know = each.iter().all(|store| store.obstacles.is_some());
     combined.obstacles = (all_know || !obstacles.is_empty()).then_some(obstacles);
 
+    combined.is_clock_in_doubt = each.iter().any(|store| store.is_clock_in_doubt);
     combined.warnings = each
         .iter()
         .flat_map(|store| store.warnings.clone())

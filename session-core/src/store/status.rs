@@ -23,6 +23,9 @@ pub struct StoreStatus {
     /// The problems that somebody has to fix although this server can serve requests, as text
     /// without secrets.
     pub warnings: Vec<String>,
+    /// `true` while the store's clock has jumped ahead, and may yet be set back. Sessions that it
+    /// takes for expired meanwhile are missing from scans, and would then live again.
+    pub is_clock_in_doubt: bool,
     /// Further metrics of this kind of store.
     #[doc(alias = "metrics")]
     pub figures: Vec<Figure>,

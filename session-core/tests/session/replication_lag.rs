@@ -1,9 +1,10 @@
 //! A node of a cluster that knows a session already, and not yet the change that links it to its
-//! parent.
+//! parent; and one whose clock is ahead.
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use session_core::adapter::{HandlerOutcome, Presented};
+use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
+use session_core::store::record::SessionSecret;
 use session_core::store::{
     Consistency, Freshness, LoadOutcome, Record, SessionId, SessionStore, StoreError, StoreFacts,
 };
@@ -77,4 +78,60 @@ async fn a_change_that_arrives_late_signs_nobody_out() {
         let is_signed_in = session.subject().await.unwrap().is_some();
         assert_eq!(is_signed_in, verdict == Verdict::Accepted);
     }
+}
+
+/// Reports all sessions as absent while its clock is ahead, and can still end them.
+#[derive(Debug)]
+struct Ahead {
+    facts: StoreFacts,
+    is_ahead: Mutex<bool>,
+}
+
+#[async_trait]
+impl Interceptor<MemoryStore> for Ahead {
+    fn facts<'a>(&'a self, _: &'a MemoryStore) -> &'a StoreFacts {
+        &self.facts
+    }
+
+    async fn load(
+        &self,
+        store: &MemoryStore,
+        id: SessionId,
+        freshness: Freshness,
+    ) -> Result<LoadOutcome, StoreError> {
+        if *self.is_ahead.lock() {
+            return Ok(LoadOutcome::Absent);
+        }
+        store.load(id, freshness).await
+    }
+}
+
+#[tokio::test]
+async fn a_sign_out_ends_a_session_that_seems_absent_but_none_with_another_secret() {
+    let memory = MemoryStore::new();
+    let mut facts = memory.facts().clone();
+    facts.consistency = Consistency::Eventual;
+    let is_ahead = Mutex::default();
+    let store = Intercept::new(memory, Ahead { facts, is_ahead });
+    let sessions = Sessions::new(store.clone());
+
+    let session = sessions.open(Presented::nothing());
+    let ticket = sessions.begin_sign_in("bob").await.unwrap();
+    session.sign_in(SignIn::new(ticket)).await.unwrap();
+    let CookieAction::Set { mut token, .. } = session.commit(HandlerOutcome::Answered).await.cookie
+    else {
+        panic!("a sign-in sets a cookie");
+    };
+    let cookie = sessions.encode(&token);
+    token.secret = SessionSecret::generate();
+    let forged = sessions.encode(&token);
+    let open = |cookie: &str| sessions.open(sessions.read([cookie.as_bytes()]));
+
+    open(&forged).sign_out().await.unwrap();
+    assert_eq!(open(&cookie).verdict().await.unwrap(), Verdict::Accepted);
+
+    *store.is_ahead.lock() = true;
+    open(&cookie).sign_out().await.unwrap();
+    *store.is_ahead.lock() = false;
+    assert_eq!(open(&cookie).verdict().await.unwrap(), Verdict::Unknown);
 }

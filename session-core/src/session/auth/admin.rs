@@ -178,7 +178,8 @@ impl Sessions {
 
         let ended = match self.load_unchecked(id).await {
             Ok(LoadOutcome::Live(record)) => self.end_chain(id, &record, EndCause::Staff).await,
-            Ok(LoadOutcome::Ended(_) | LoadOutcome::Absent) => Ok(false),
+            Ok(LoadOutcome::Ended(_)) => Ok(false),
+            Ok(LoadOutcome::Absent) => self.end_absent(id, EndCause::Staff).await,
             Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {
                 self.end(id, EndCause::Staff, None).await
             }

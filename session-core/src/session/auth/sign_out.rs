@@ -9,13 +9,14 @@ use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::State;
+use crate::session::request::verdict::Verdict;
 use crate::session::stored::end::RevokePlan;
 use crate::session::stored::entry::within_size;
 use crate::session::stored::link::ChildLink;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, PARENT};
-use crate::store::Change;
 use crate::store::record::{Record, SecretState, SecretVerdict};
+use crate::store::{Change, Consistency, ErrorKind, LoadOutcome};
 
 /// # Sign out
 impl SessionHandle {
@@ -96,6 +97,7 @@ impl SessionHandle {
                     .await?;
                 session.state(|state| state.orphaned = None);
             }
+            session.end_unknown().await?;
 
             // The kept entries need a new cookie, which a response on its way cannot carry.
             if session.state(|state| state.committed) {
@@ -122,6 +124,30 @@ impl SessionHandle {
                 .fold(Change::new(), |change, (name, text)| change.set(name, text));
             state.orphaned.clone()
         })
+    }
+
+    /// Ends the presented sessions that a cluster reports as absent: see `Sessions::end_absent`.
+    async fn end_unknown(&self) -> Result<(), SessionError> {
+        let sessions = self.sessions();
+        let is_cluster = sessions.store().facts().consistency == Consistency::Eventual;
+        if !is_cluster || self.state(|state| state.verdict != Verdict::Unknown) {
+            return Ok(());
+        }
+
+        let presented = &self.opened().presented;
+        let cookies = presented.tokens.iter().chain(&presented.renamed);
+        let mut ids: Vec<_> = cookies.map(|token| token.id).collect();
+        ids.extend(presented.bearer.as_ref().map(|bearer| bearer.id));
+
+        // The verdict is the same for a live session with a wrong secret, which must not end.
+        for id in ids {
+            match sessions.load_unchecked(id).await {
+                Ok(LoadOutcome::Absent) => _ = sessions.end_absent(id, EndCause::SignOut).await?,
+                Err(error) if error.kind() != ErrorKind::Corrupt => return Err(error.into()),
+                Ok(_) | Err(_) => {}
+            }
+        }
+        Ok(())
     }
 
     /// Ends a session. If it is an impersonation, the impersonator's own session ends too: whoever

@@ -83,6 +83,19 @@ impl Sessions {
         Ok(ended)
     }
 
+    /// Ends a session that the store reports as absent. A node of a cluster whose clock is ahead
+    /// does so for sessions that the other nodes still serve.
+    pub(crate) async fn end_absent(
+        &self,
+        id: SessionId,
+        cause: EndCause,
+    ) -> Result<bool, StoreError> {
+        if self.store().facts().consistency != Consistency::Eventual {
+            return Ok(false);
+        }
+        self.end(id, cause, None).await
+    }
+
     /// Returns `true` if a call that ends sessions is repeated after this error. Ending is final,
     /// so a call whose outcome is unknown can safely be repeated. But an eventually consistent
     /// store has applied it and spreads it on its own: a second call would only wait again.
