@@ -25,6 +25,8 @@ use crate::store::{ClusterStore, Shared};
 
 /// The maximum size of a session. A session travels in one frame, with its stamps.
 const MAX_SESSION: usize = 6 << 20;
+/// The shortest `forget_after`. A node that is merely restarting should not be dropped.
+const MIN_FORGET_AFTER: Duration = Duration::from_secs(10);
 
 impl ClusterStore {
     /// Configures a node of the cluster `name`.
@@ -53,6 +55,7 @@ impl ClusterStore {
                 wait: Duration::from_secs(5),
                 expected: None,
             },
+            forget_after: None,
             max_skew: Duration::from_secs(10),
             max_sessions: usize::MAX,
             max_bytes: None,
@@ -90,6 +93,7 @@ pub struct ClusterStoreBuilder {
     certificate_name: Option<Box<str>>,
     acknowledgements: Acknowledgements,
     start: Start,
+    forget_after: Option<Duration>,
     max_skew: Duration,
     max_sessions: usize,
     max_bytes: Option<usize>,
@@ -219,6 +223,17 @@ impl ClusterStoreBuilder {
         self
     }
 
+    /// Sets the time after which this node stops waiting for a lost one, at least 10 s. By default
+    /// it waits until that one is restarted or [forgotten](ClusterStore::forget). Set it if nodes
+    /// come back under new names, once none runs release b9233adb or an earlier one.
+    ///
+    /// The lost node is not refused: if it was only partitioned, it merges again, and no ended
+    /// session comes back. Until then, each side reports the other's new sessions as absent.
+    pub const fn forget_after(mut self, time: Duration) -> Self {
+        self.forget_after = Some(time);
+        self
+    }
+
     /// Sets the maximum difference between the clocks of two nodes, by default 10 s. Nodes whose
     /// clocks differ by more refuse each other. Must be the same on every node.
     pub const fn max_skew(mut self, skew: Duration) -> Self {
@@ -254,7 +269,7 @@ impl ClusterStoreBuilder {
     ///
     /// # Errors
     ///
-    /// `Config` if a name, an address or a certificate is invalid, or if neither
+    /// `Config` if a name, an address, a time or a certificate is invalid, or if neither
     /// [`credentials`](Self::credentials) nor [`insecure_plaintext`](Self::insecure_plaintext) was
     /// called. `Unavailable` if the node cannot listen on its address.
     pub async fn start(self) -> Result<ClusterStore, StoreError> {
@@ -293,6 +308,7 @@ impl ClusterStoreBuilder {
             Arc::clone(&mesh),
             Arc::clone(&node.roster),
             Arc::clone(&node.seeds),
+            self.forget_after,
             Box::new(move |peer, presence| observer.set_presence(peer, presence)),
         );
 
@@ -344,6 +360,12 @@ impl ClusterStoreBuilder {
             .ok_or_else(|| config("the cluster's name is not a host name"))?;
         if self.facts.bounds.session_bytes > MAX_SESSION {
             return Err(config("bounds: a session may have at most 6 MiB"));
+        }
+        if self
+            .forget_after
+            .is_some_and(|time| time < MIN_FORGET_AFTER)
+        {
+            return Err(config("forget_after: it must be at least 10 s"));
         }
 
         let addr = match &self.advertise {

@@ -28,6 +28,9 @@ impl Status for ClusterStore {
         status.figures.extend(refusal_metrics(self.refusals()));
 
         status.obstacles = Some(obstacles.iter().map(ToString::to_string).collect());
+        status.is_clock_in_doubt = self
+            .node()
+            .step(|replica, now, _| replica.is_clock_in_doubt(now));
         status.warnings = self.node().mesh.clock_warnings();
         status.warnings.extend(self.node().warnings());
         Ok(status)

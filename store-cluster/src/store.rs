@@ -92,19 +92,26 @@ impl ClusterStore {
     /// this node.
     ///
     /// A node that stops without leaving counts as failed. Since it may return with sessions that
-    /// nobody else has, the others cannot answer "no such session" with certainty until it is
-    /// restarted or [forgotten](ClusterStore::forget).
+    /// nobody else has, the others cannot answer "no such session" with certainty for some minutes,
+    /// and keep more in memory until it is restarted or [forgotten](ClusterStore::forget).
     ///
     /// # Errors
     ///
-    /// `Unavailable` if a node has not acknowledged all changes in time. This node has left
-    /// nevertheless.
+    /// `Unavailable` if a node has not acknowledged all changes in time, or if the others are
+    /// unreachable and none has them all. This node has left nevertheless.
     pub async fn leave(self) -> Result<(), StoreError> {
         let last = self.0.node.step(|replica, now, effects| {
             replica.replicate_touches(now, effects);
             replica.last_seq()
         });
-        let replicated = self.wait_for_acks(last, WriteAck::AllAlive).await;
+        let mut replicated = self.wait_for_acks(last, WriteAck::AllAlive).await;
+
+        // Nobody is waited for if nobody is alive, as behind a partition.
+        let has_peers = self.0.node.roster.lock().dialled().next().is_some();
+        if replicated.is_ok() && has_peers && !self.0.node.acks.is_replicated(last) {
+            let why = "no other node is reachable, and none has the latest changes";
+            replicated = Err(unavailable().unknown().because(why));
+        }
 
         self.0.node.is_leaving.store(true, Ordering::Relaxed);
         let (done, is_done) = oneshot::channel();
@@ -120,8 +127,8 @@ impl ClusterStore {
     }
 
     /// Gives up on a node that has failed and will not be restarted. Sessions that only it had are
-    /// lost, and the other nodes stop waiting for it. Call this on every node that lists it among
-    /// its [members](ClusterStore::members).
+    /// lost, and the other nodes stop waiting for it. Call this on any node: it tells the others.
+    /// [`forget_after`](crate::ClusterStoreBuilder::forget_after) makes the call needless.
     ///
     /// Returns false, and changes nothing, if the node is up or unknown.
     ///

@@ -53,6 +53,9 @@ pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
     if let Some(nodes) = address.expect {
         builder = builder.expected_nodes(nodes);
     }
+    if let Some(time) = address.forget_after {
+        builder = builder.forget_after(time);
+    }
     if let Some(bytes) = address.memory {
         builder = builder.max_bytes(bytes);
     }
@@ -98,6 +101,8 @@ struct Address {
     wait: Option<Duration>,
     /// The number of nodes that start an empty cluster together.
     expect: Option<usize>,
+    /// The time after which a lost node is no longer waited for.
+    forget_after: Option<Duration>,
     /// The maximum memory for sessions, in bytes.
     memory: Option<usize>,
 }
@@ -144,6 +149,7 @@ impl Address {
             timeout: None,
             wait: None,
             expect: None,
+            forget_after: None,
             memory: None,
         };
 
@@ -168,11 +174,12 @@ impl Address {
                 ("limit", value) => self.timeout = Some(duration("limit", value)?),
                 ("wait", wait) => self.wait = Some(duration("wait", wait)?),
                 ("expect", nodes) => self.expect = Some(number("expect", nodes)?),
+                ("forget_after", time) => self.forget_after = Some(duration("forget_after", time)?),
                 ("memory", size) => self.memory = Some(bytes("memory", size)?),
                 (other, _) => {
                     return Err(format!(
                         "cluster: has no option {other:?}; it has seeds, node, advertise, certs, \
-                         plaintext, ack, limit, wait, expect and memory"
+                         plaintext, ack, limit, wait, expect, forget_after and memory"
                     ));
                 }
             }
@@ -321,7 +328,7 @@ mod tests {
 
     #[test]
     fn all_options_are_parsed() {
-        let url = "cluster://shop@127.0.0.1:7001?seeds=127.0.0.1:7002,%20other:7003&node=north&certs=a/b&ack=all&limit=2s&wait=60s&expect=2&memory=200MiB";
+        let url = "cluster://shop@127.0.0.1:7001?seeds=127.0.0.1:7002,%20other:7003&node=north&certs=a/b&ack=all&limit=2s&wait=60s&expect=2&forget_after=10m&memory=200MiB";
         let expected = Address {
             cluster: "shop".to_owned(),
             host: "127.0.0.1".to_owned(),
@@ -334,6 +341,7 @@ mod tests {
             timeout: Some(Duration::from_secs(2)),
             wait: Some(Duration::from_secs(60)),
             expect: Some(2),
+            forget_after: Some(Duration::from_secs(600)),
             memory: Some(200 << 20),
         };
 

@@ -9,6 +9,7 @@
 use session_core::Timestamp;
 
 use crate::net::{NodeName, Peer};
+use crate::replica::OldCopies;
 use crate::state::{Incarnation, VersionVector};
 use crate::wire::{Reader, WireError, Writer};
 
@@ -23,6 +24,8 @@ pub(crate) struct Briefing {
     pub(crate) present: Vec<(Peer, u64)>,
     pub(super) left: Runs,
     pub(super) barred: Runs,
+    /// `None` from release b9233adb and earlier.
+    pub(crate) old_copies: Option<OldCopies>,
 }
 
 /// The latest runs that have ended in some way. Each has a number above all that were known then,
@@ -63,6 +66,11 @@ impl Runs {
 }
 
 impl Briefing {
+    /// Returns true if runs were forgotten or replaced, and the sender does not say when.
+    pub(crate) fn has_undated_losses(&self) -> bool {
+        self.old_copies.is_none() && !self.barred.0.is_empty()
+    }
+
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         writer.instant(self.time.unwrap_or(Timestamp::MIN));
@@ -78,6 +86,10 @@ impl Briefing {
 
         writer.versions(&self.left.0);
         writer.versions(&self.barred.0);
+        if let Some(old_copies) = &self.old_copies {
+            writer.number(old_copies.horizon);
+            writer.versions(&old_copies.alive_at);
+        }
         writer.into_bytes()
     }
 
@@ -96,11 +108,22 @@ impl Briefing {
             present.push((peer, reader.seq()?));
         }
 
+        let left = Runs(reader.versions()?);
+        let barred = Runs(reader.versions()?);
+        let mut old_copies = None;
+        if !reader.is_empty() {
+            old_copies = Some(OldCopies {
+                horizon: reader.number()?,
+                alive_at: reader.versions()?,
+            });
+        }
+
         Ok(Self {
             time,
             present,
-            left: Runs(reader.versions()?),
-            barred: Runs(reader.versions()?),
+            left,
+            barred,
+            old_copies,
         })
     }
 }
@@ -132,6 +155,15 @@ mod tests {
         for len in 0..bytes.len() {
             Briefing::decode(&bytes[..len]).unwrap_err();
         }
+
+        assert_eq!(Briefing::decode(&bytes).as_ref(), Ok(&briefing));
+
+        briefing.old_copies = Some(OldCopies {
+            horizon: 7,
+            alive_at: [(Incarnation(1), 8)].into(),
+        });
+        bytes.extend_from_slice(b"\x07\x01\0\0\0\0\0\0\0\x01\x08");
+        assert_eq!(briefing.encode(), bytes);
 
         bytes.extend_from_slice(b"more");
         assert_eq!(Briefing::decode(&bytes), Ok(briefing));

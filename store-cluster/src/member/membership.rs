@@ -73,6 +73,8 @@ pub(crate) struct Membership {
     roster: Arc<Mutex<Roster>>,
     seeds: Arc<Seeds>,
     on_change: OnChange,
+    /// The time after which a node that is down is dropped.
+    forget_after: Option<Duration>,
     /// The number of nodes for which the protocol is configured, including this one.
     size: usize,
     /// The number of updates in a row that found no live member.
@@ -84,6 +86,7 @@ impl Membership {
         mesh: Arc<Mesh>,
         roster: Arc<Mutex<Roster>>,
         seeds: Arc<Seeds>,
+        forget_after: Option<Duration>,
         on_change: OnChange,
     ) -> Self {
         let member = Member::new(mesh.local.peer.clone());
@@ -98,6 +101,7 @@ impl Membership {
             roster,
             seeds,
             on_change,
+            forget_after,
             size: 1,
             updates_alone: 0,
         }
@@ -218,6 +222,7 @@ impl Membership {
             .collect();
         let changes = self.roster.lock().set_live(&live);
         self.report(changes);
+        self.drop_lost();
 
         // Without its link, a closed port would be forgotten, and the node would count as up again.
         let mut addrs = self.roster.lock().addrs();
@@ -233,6 +238,21 @@ impl Membership {
 
         self.contact_when_alone();
         self.resize(live.len() + 1);
+    }
+
+    /// Stops waiting for the nodes that have been down for `forget_after`.
+    fn drop_lost(&self) {
+        let Some(after) = self.forget_after else {
+            return;
+        };
+        let updates = after.as_millis() / UPDATE_EVERY.as_millis();
+        let updates = u64::try_from(updates).unwrap_or(u64::MAX);
+
+        // A node that disputes this one's clock is not lost, and may be the one that is right.
+        let disputing = self.mesh.addrs_with_other_clocks();
+        let is_spared = |peer: &Peer| disputing.contains(&peer.addr);
+        let changes = self.roster.lock().drop_absent(updates, is_spared);
+        self.report(changes);
     }
 
     /// Contacts the known nodes if none is live, since the protocol itself stops trying then.

@@ -1,11 +1,12 @@
 //! The list of the cluster's other nodes.
 //!
 //! A `Peer` is one *run* of a node: a restart keeps the name, but has a new incarnation. A run that
-//! is *down* may return, while one that is *gone* is refused: it has *left*, or it was forgotten or
-//! replaced, and is *barred*. `membership.rs` and the briefings of peers keep the list up to date,
-//! and the handshake consults it.
+//! is *down* may return, and so may one that was down for so long that it is *dropped*. One that is
+//! *gone* is refused: it has *left*, or it was forgotten or replaced, and is *barred*.
+//! `membership.rs` and the briefings of peers keep the list up to date, and the handshake consults
+//! it.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::SocketAddr;
 
 use session_core::Timestamp;
@@ -13,13 +14,16 @@ use session_core::Timestamp;
 use super::briefing::{Briefing, Runs};
 use crate::net::{MAX_NODES, NodeName, Peer, Refusal};
 use crate::replica::Presence;
+use crate::state::Incarnation;
 
-/// The maximum number of gone nodes whose names are remembered.
+/// The maximum number of gone and dropped nodes whose names are remembered.
 const MAX_GONE: usize = 1024;
 /// The absence from which a node is *lost*: about ten seconds.
 const LOST: u64 = 100;
 /// The absence from which the status warns of a node: about a minute.
 const LONG_LOST: u64 = 600;
+/// The absence from which a majority answers without a node: about three minutes.
+const OVERDUE: u64 = 1_800;
 /// The number of lost nodes that are dialled. The others have to call when they return.
 const MAX_DIALLED: usize = 8;
 
@@ -32,6 +36,8 @@ pub(crate) struct Roster {
     /// These may still run, with sessions that have ended. They have a list of their own, so that
     /// no number of updates displaces them.
     barred: Runs,
+    /// The runs that get this node's changes. They are up, whatever the membership protocol says.
+    reached: BTreeSet<Incarnation>,
     /// Raised whenever a briefing has news.
     version: u64,
 }
@@ -42,6 +48,12 @@ struct Entry {
     presence: Presence,
     /// The number of calls of `set_live` in a row that have not found it up.
     absence: u64,
+}
+
+impl Entry {
+    const fn is_present(&self) -> bool {
+        matches!(self.presence, Presence::Up | Presence::Down)
+    }
 }
 
 /// The new presence of a node.
@@ -77,9 +89,20 @@ impl Roster {
         self.update(peer, None)
     }
 
+    pub(crate) fn set_reached(&mut self, reached: BTreeSet<Incarnation>) {
+        self.reached = reached;
+    }
+
     /// Sets the peers that are alive according to the membership protocol, about every 100 ms. The
     /// keys are their incarnations.
     pub(crate) fn set_live(&mut self, live: &HashMap<u64, Peer>) -> Vec<Change> {
+        let mut live = live.clone();
+        for Entry { peer, .. } in self.entries() {
+            if self.reached.contains(&Incarnation(peer.incarnation)) {
+                live.entry(peer.incarnation).or_insert_with(|| peer.clone());
+            }
+        }
+
         let mut changes = Vec::new();
         for peer in live.values() {
             changes.extend(self.update(peer, Some(Presence::Up)));
@@ -100,6 +123,27 @@ impl Roster {
         changes
     }
 
+    /// Drops the nodes that have been down for so many calls of `set_live`, unless they are spared.
+    pub(crate) fn drop_absent(
+        &mut self,
+        absence: u64,
+        is_spared: impl Fn(&Peer) -> bool,
+    ) -> Vec<Change> {
+        let mut changes = Vec::new();
+        for entry in self.nodes.values_mut() {
+            let is_due = entry.presence == Presence::Down && entry.absence >= absence;
+            if is_due && !is_spared(&entry.peer) {
+                entry.presence = Presence::Dropped;
+                changes.push((entry.peer.clone(), Presence::Dropped));
+            }
+        }
+
+        if !changes.is_empty() {
+            self.prune();
+        }
+        changes
+    }
+
     /// Marks a peer as gone, because it has said goodbye.
     pub(crate) fn left(&mut self, peer: &Peer) -> Vec<Change> {
         if !self.is_over(peer) {
@@ -111,7 +155,7 @@ impl Roster {
     /// Marks a node as gone unless it is up.
     pub(crate) fn forget(&mut self, node: &NodeName) -> Vec<Change> {
         match self.nodes.get(node) {
-            Some(entry) if entry.presence == Presence::Down => {
+            Some(entry) if matches!(entry.presence, Presence::Down | Presence::Dropped) => {
                 self.barred.insert(&entry.peer);
                 self.mark_gone()
             }
@@ -123,7 +167,7 @@ impl Roster {
         self.version
     }
 
-    /// Returns a briefing without a time.
+    /// Returns a briefing without the replica's part.
     pub(crate) fn briefing(&self) -> Briefing {
         let present = self
             .entries()
@@ -133,6 +177,7 @@ impl Roster {
             present: present.collect(),
             left: self.left.clone(),
             barred: self.barred.clone(),
+            old_copies: None,
         }
     }
 
@@ -147,6 +192,10 @@ impl Roster {
 
         // Hearsay replaces no run.
         for (peer, absence) in &briefing.present {
+            // A dropped run stays so, unless the peer has heard from it a moment ago.
+            if self.presence(peer) == Presence::Dropped && *absence >= LOST {
+                continue;
+            }
             if self.is_present(&peer.node) || self.admit(peer).is_err() {
                 continue;
             }
@@ -169,12 +218,17 @@ impl Roster {
         }
     }
 
+    /// Returns true if this run has said goodbye.
+    pub(crate) fn has_left(&self, peer: &Peer) -> bool {
+        self.left.contains(peer)
+    }
+
     /// Returns true if the node's latest run has left or was forgotten.
     pub(crate) fn is_gone(&self, node: &NodeName) -> bool {
         self.nodes.contains_key(node) && !self.is_present(node)
     }
 
-    /// Returns the nodes that are not gone.
+    /// Returns the nodes that are up or down.
     pub(crate) fn present(&self) -> impl Iterator<Item = (&Peer, Presence)> {
         self.entries().map(|entry| (&entry.peer, entry.presence))
     }
@@ -183,6 +237,25 @@ impl Roster {
     pub(crate) fn long_lost(&self) -> impl Iterator<Item = &Peer> {
         let lost = self.entries().filter(|entry| entry.absence >= LONG_LOST);
         lost.map(|entry| &entry.peer)
+    }
+
+    /// Returns the runs that have been down for minutes.
+    pub(crate) fn overdue(&self) -> BTreeSet<Incarnation> {
+        let overdue = self.entries().filter(|entry| entry.absence >= OVERDUE);
+        overdue
+            .map(|entry| Incarnation(entry.peer.incarnation))
+            .collect()
+    }
+
+    /// Returns the addresses of the nodes that are gone or dropped, the latest first.
+    pub(crate) fn former_addrs(&self) -> impl Iterator<Item = SocketAddr> {
+        let mut former: Vec<_> = self
+            .nodes
+            .values()
+            .filter(|entry| !entry.is_present())
+            .collect();
+        former.sort_by_key(|entry| entry.absence);
+        former.into_iter().map(|entry| entry.peer.addr)
     }
 
     /// Returns the run that was last seen at an address.
@@ -194,7 +267,7 @@ impl Roster {
 
     /// Returns the nodes that are not gone, except for those that were lost longest ago.
     pub(crate) fn dialled(&self) -> impl Iterator<Item = &Peer> {
-        let mut entries: Vec<_> = self.entries().collect();
+        let mut entries: Vec<_> = self.admitted().collect();
         entries.sort_by_key(|entry| entry.absence);
         entries.truncate(entries.partition_point(|entry| entry.absence < LOST) + MAX_DIALLED);
         entries.into_iter().map(|entry| &entry.peer)
@@ -206,9 +279,14 @@ impl Roster {
     }
 
     /// Returns the entries of the nodes that are not gone.
-    fn entries(&self) -> impl Iterator<Item = &Entry> {
+    fn admitted(&self) -> impl Iterator<Item = &Entry> {
         let entries = self.nodes.values();
         entries.filter(|entry| entry.presence != Presence::Gone)
+    }
+
+    /// Returns the entries of the nodes that are up or down.
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.nodes.values().filter(|entry| entry.is_present())
     }
 
     fn entry_of(&self, peer: &Peer) -> Option<&Entry> {
@@ -217,8 +295,7 @@ impl Roster {
     }
 
     fn is_present(&self, node: &NodeName) -> bool {
-        let entry = self.nodes.get(node);
-        entry.is_some_and(|entry| entry.presence != Presence::Gone)
+        self.nodes.get(node).is_some_and(Entry::is_present)
     }
 
     fn is_over(&self, peer: &Peer) -> bool {
@@ -237,7 +314,7 @@ impl Roster {
     }
 
     /// Adds or updates a run, which replaces any earlier run of its node. If `presence` is `None`,
-    /// a known run keeps its presence, and a new one is down.
+    /// a known run keeps its presence, and a new or a dropped one is down.
     fn update(&mut self, peer: &Peer, presence: Option<Presence>) -> Vec<Change> {
         if self.admit(peer).is_err() {
             return Vec::new();
@@ -245,6 +322,7 @@ impl Roster {
 
         if let Some(known) = self.nodes.get_mut(&peer.node)
             && known.peer.incarnation == peer.incarnation
+            && known.is_present()
         {
             known.peer = peer.with_start(peer.started_at().max(known.peer.started_at()));
             let Some(presence) = presence.filter(|presence| *presence != known.presence) else {
@@ -286,8 +364,8 @@ impl Roster {
 
     /// Marks the runs as gone that have left or are barred.
     fn mark_gone(&mut self) -> Vec<Change> {
-        let present = self.entries().map(|entry| &entry.peer);
-        let changes: Vec<_> = present
+        let admitted = self.admitted().map(|entry| &entry.peer);
+        let changes: Vec<_> = admitted
             .filter(|peer| self.is_over(peer))
             .map(|peer| (peer.clone(), Presence::Gone))
             .collect();
@@ -302,12 +380,12 @@ impl Roster {
         changes
     }
 
-    /// Removes the oldest gone nodes if there are too many.
+    /// Removes the oldest gone and dropped nodes if there are too many.
     fn prune(&mut self) {
         let mut gone: Vec<_> = self
             .nodes
             .values()
-            .filter(|entry| entry.presence == Presence::Gone)
+            .filter(|entry| !entry.is_present())
             .map(|entry| (entry.peer.started_at(), entry.peer.node.clone()))
             .collect();
         gone.sort_unstable();

@@ -74,15 +74,23 @@ impl Seeds {
     }
 
     /// Returns true if the seeds can lead this node to none but these addresses. A name that lists
-    /// the node itself is that of its own cluster, whose other nodes may be yet to come.
+    /// the node itself is that of its own cluster, whose other nodes may be yet to come. A name
+    /// without addresses may yet lead anywhere.
     pub(crate) fn are_among(&self, own: SocketAddr, addrs: &[SocketAddr]) -> bool {
         let is_among = |seed: &SocketAddr| *seed != own && addrs.contains(seed);
         let is_known = |resolution: &Resolution| {
             let seeds = resolution.as_ref();
-            seeds.is_ok_and(|seeds| seeds.iter().all(is_among))
+            seeds.is_ok_and(|seeds| !seeds.is_empty() && seeds.iter().all(is_among))
         };
         self.addrs.iter().all(|seed| *seed == own || is_among(seed))
             && self.resolutions.lock().iter().all(is_known)
+    }
+
+    /// Returns true if one of the names lists this address.
+    pub(crate) fn have_name_for(&self, addr: SocketAddr) -> bool {
+        let resolutions = self.resolutions.lock();
+        let mut listed = resolutions.iter().flatten();
+        listed.any(|addrs| addrs.contains(&addr))
     }
 
     /// Returns true if the seeds' names may yet resolve to more nodes. Names that resolve only to
@@ -224,6 +232,8 @@ mod tests {
 
         let seeds = Seeds::parse(["shop:1"]).unwrap();
         assert!(!are_among(&seeds), "it is not resolved yet");
+        seeds.set_resolution(0, Ok(HashSet::new()));
+        assert!(!are_among(&seeds), "the DNS may be late");
         for (listed, expected) in [(known, true), (own, false), (other, false)] {
             seeds.set_resolution(0, Ok(HashSet::from([listed])));
             assert_eq!(are_among(&seeds), expected, "{listed}");

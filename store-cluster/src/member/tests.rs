@@ -117,6 +117,7 @@ impl Node {
             Arc::clone(&mesh),
             Arc::clone(&roster),
             seeds,
+            None,
             Box::new(report),
         );
 

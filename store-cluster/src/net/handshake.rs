@@ -353,10 +353,28 @@ mod tests {
         assert!(said.encode().ends_with(b"7001\x02\0"));
 
         let sought = handshake("two", 7).peer;
-        said.search = Some(Search::new(Some(&sought), [sought.addr].into_iter()));
+        let addrs = || [sought.addr].into_iter();
+        said.search = Some(Search::new(Some(&sought), addrs(), addrs()));
         let bytes = said.encode();
-        assert!(bytes.ends_with(b"7001\x02\x01\0\0\0\0\0\0\0\x07\x03two\x01\x0a[::1]:7001"));
-        assert_eq!(Handshake::decode(&bytes), Some(said));
+        let released = bytes.strip_suffix(b"\x01\x0a[::1]:7001").unwrap();
+        assert!(released.ends_with(b"7001\x02\x01\0\0\0\0\0\0\0\x07\x03two\x01\x0a[::1]:7001"));
+        assert_eq!(Handshake::decode(&bytes).as_ref(), Some(&said));
+
+        said.search = Some(Search::new(Some(&sought), addrs(), addrs().take(0)));
+        assert_eq!(Handshake::decode(released), Some(said));
+    }
+
+    #[test]
+    fn the_longest_handshake_fits_into_the_first_frame() {
+        let name = "n".repeat(crate::net::MAX_NAME);
+        let addr = "[1111:2222:3333:4444:5555:6666:7777:8888]:65535";
+        let addrs = std::iter::repeat(addr.parse().unwrap());
+
+        let mut said = handshake(&name, 1);
+        said.cluster = name.into();
+        said.level = LEVEL_2;
+        said.search = Some(Search::new(Some(&said.peer), addrs.clone(), addrs));
+        assert!(said.encode().len() < crate::net::frame::MAX_FIRST_FRAME);
     }
 
     #[test]

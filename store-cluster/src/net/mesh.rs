@@ -103,6 +103,7 @@ pub(crate) struct Mesh {
     pub(super) refusal_log: RefusalLog,
     pub(super) links: Mutex<HashMap<SocketAddr, Arc<Link>>>,
     pub(super) links_changed: Notify,
+    pub(super) closed: Notify,
     /// The links that are open for frames about sessions, by the peers' incarnations.
     pub(super) open: RwLock<HashMap<u64, Arc<Link>>>,
 }
@@ -116,6 +117,7 @@ impl Mesh {
             refusal_log: RefusalLog::new(),
             links: Mutex::default(),
             links_changed: Notify::new(),
+            closed: Notify::new(),
             open: RwLock::default(),
         })
     }
@@ -228,6 +230,20 @@ impl Mesh {
             .collect();
         warnings.sort();
         warnings
+    }
+
+    /// Returns the addresses of the nodes whose clocks are seconds away from this node's.
+    pub(crate) fn addrs_with_other_clocks(&self) -> HashSet<SocketAddr> {
+        let links = self.links.lock();
+        let differing = links
+            .values()
+            .filter(|link| link.clock_warning.lock().is_some());
+        differing.map(|link| link.addr).collect()
+    }
+
+    /// Closes all links and the port for good.
+    pub(crate) fn close(&self) {
+        self.closed.notify_one();
     }
 
     /// Returns the results of connecting to all known addresses.

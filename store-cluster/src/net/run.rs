@@ -13,18 +13,25 @@ use super::mesh::{Mesh, MeshHandler};
 use super::stream::Listener;
 
 impl Mesh {
-    /// Accepts connections and maintains the links for as long as the node runs.
+    /// Accepts connections and maintains the links until the mesh is closed.
     pub(crate) async fn run(self: Arc<Self>, listener: Listener, handler: Arc<dyn MeshHandler>) {
         let reload = async {
             if let Security::Tls(tls) = &self.local.security {
                 tls.keep_reloading().await;
             }
         };
-        tokio::join!(
-            accept::run(&self, listener, &handler),
-            self.maintain_links(&handler),
-            reload,
-        );
+        let serve = async {
+            tokio::join!(
+                accept::run(&self, listener, &handler),
+                self.maintain_links(&handler),
+                reload,
+            )
+        };
+
+        tokio::select! {
+            _ = serve => {}
+            () = self.closed.notified() => {}
+        }
     }
 
     /// Runs one task for each link.

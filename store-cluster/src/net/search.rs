@@ -3,8 +3,8 @@
 //! The address of a lost node may pass to a node of another cluster with the same name. That one
 //! must refuse the call, since it would call back otherwise, and be taken for a new member.
 //!
-//! The fields are encoded in their order, as in the handshake. The addresses follow one byte with
-//! their number.
+//! The fields are encoded in their order, as in the handshake. Each list of addresses follows one
+//! byte with its length. Release b9233adb and earlier send only the first.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,7 @@ use super::handshake::{append_text, text};
 use super::peer::{NodeName, Peer};
 use crate::wire::Reader;
 
-/// The maximum number of addresses. They must fit into the first frame.
+/// The maximum number of addresses in each list. They must fit into the first frame.
 const MAX_ADDRS: u8 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,14 +22,21 @@ pub(crate) struct Search {
     pub(crate) node: Option<NodeName>,
     /// The caller's seeds, and the addresses of its peers.
     pub(crate) addrs: Vec<SocketAddr>,
+    /// The addresses of its former peers.
+    pub(crate) former: Vec<SocketAddr>,
 }
 
 impl Search {
-    pub(crate) fn new(sought: Option<&Peer>, addrs: impl Iterator<Item = SocketAddr>) -> Self {
+    pub(crate) fn new(
+        sought: Option<&Peer>,
+        addrs: impl Iterator<Item = SocketAddr>,
+        former: impl Iterator<Item = SocketAddr>,
+    ) -> Self {
         Self {
             incarnation: sought.map_or(0, |peer| peer.incarnation),
             node: sought.map(|peer| peer.node.clone()),
             addrs: addrs.take(MAX_ADDRS.into()).collect(),
+            former: former.take(MAX_ADDRS.into()).collect(),
         }
     }
 
@@ -37,20 +44,33 @@ impl Search {
         out.extend_from_slice(&self.incarnation.to_be_bytes());
         append_text(self.node.as_ref().map_or("", NodeName::as_str), out);
 
-        out.push(u8::try_from(self.addrs.len()).unwrap_or_default());
-        for addr in &self.addrs {
-            append_text(&addr.to_string(), out);
+        for addrs in [&self.addrs, &self.former] {
+            out.push(u8::try_from(addrs.len()).unwrap_or_default());
+            for addr in addrs {
+                append_text(&addr.to_string(), out);
+            }
         }
     }
 
     pub(super) fn decode(from: &mut Reader<'_>) -> Option<Self> {
         let incarnation = from.fixed().ok()?;
         let node = NodeName::new(text(from)?);
-        let addrs = (0..from.byte().ok()?).map(|_| text(from)?.parse().ok());
+        let addrs = read_addrs(from)?;
+        let former = if from.is_empty() {
+            Vec::new()
+        } else {
+            read_addrs(from)?
+        };
         Some(Self {
             incarnation,
             node,
-            addrs: addrs.collect::<Option<_>>()?,
+            addrs,
+            former,
         })
     }
+}
+
+fn read_addrs(from: &mut Reader<'_>) -> Option<Vec<SocketAddr>> {
+    let addrs = (0..from.byte().ok()?).map(|_| text(from)?.parse().ok());
+    addrs.collect()
 }

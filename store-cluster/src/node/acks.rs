@@ -105,8 +105,14 @@ impl Acks {
         }
     }
 
-    /// Forgets a peer that can never return.
-    pub(crate) fn gone(&self, peer: Incarnation) {
+    /// Returns true if a member has acknowledged `seq`, whether or not it is still alive.
+    pub(crate) fn is_replicated(&self, seq: u64) -> bool {
+        let state = self.0.lock();
+        seq == 0 || state.acknowledged.values().any(|acked| *acked >= seq)
+    }
+
+    /// Forgets a peer that is no member any more.
+    pub(crate) fn remove(&self, peer: Incarnation) {
         self.0.lock().acknowledged.remove(&peer);
     }
 

@@ -59,6 +59,8 @@ pub(crate) struct Node {
     lookups: Mutex<BTreeMap<LookupId, oneshot::Sender<bool>>>,
     /// The last briefing on each link whose peer understands them, by the peer's incarnation.
     pub(super) briefed: Mutex<BTreeMap<u64, Option<Edition>>>,
+    /// The last node that has called this one by its name in vain, and the uptime then.
+    pub(super) last_caller: Mutex<Option<(SocketAddr, Duration)>>,
     pub(super) is_ready: watch::Sender<bool>,
     /// True if this node has looked for others, and found none with sessions.
     pub(crate) started_alone: AtomicBool,
@@ -88,6 +90,7 @@ impl Node {
             replica: Mutex::new(replica),
             lookups: Mutex::default(),
             briefed: Mutex::default(),
+            last_caller: Mutex::default(),
             is_ready: watch::Sender::new(false),
             started_alone: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
@@ -200,6 +203,7 @@ impl Node {
         loop {
             ticks.tick().await;
             let to_log = self.step(|replica, now, effects| {
+                self.compare_with_roster(replica);
                 replica.tick(now, effects);
                 if now.uptime >= warn_full_at && replica.is_nearly_full() {
                     warn_full_at = now.uptime + WARN_FULL_EVERY;
@@ -225,12 +229,35 @@ impl Node {
         }
     }
 
+    /// Tells the roster whom the replica reaches, and the replica who has been down for minutes.
+    fn compare_with_roster(&self, replica: &mut Replica) {
+        let mut roster = self.roster.lock();
+        roster.set_reached(replica.reached());
+        replica.set_overdue(&roster.overdue());
+    }
+
     /// Updates the state of a peer according to the membership.
     pub(crate) fn set_presence(&self, peer: &Peer, presence: Presence) {
-        let peer = Incarnation(peer.incarnation);
-        self.step(|replica, _, effects| replica.set_presence(peer, presence, effects));
-        if presence == Presence::Gone {
-            self.acks.gone(peer);
+        self.step(|replica, _, effects| self.apply_presence(replica, peer, presence, effects));
+    }
+
+    /// Like [`set_presence`](Self::set_presence), within a step.
+    pub(super) fn apply_presence(
+        &self,
+        replica: &mut Replica,
+        peer: &Peer,
+        presence: Presence,
+        effects: &mut Effects,
+    ) {
+        let incarnation = Incarnation(peer.incarnation);
+        let is_given_up = matches!(presence, Presence::Dropped | Presence::Gone);
+        if is_given_up && !self.roster.lock().has_left(peer) {
+            replica.expect_old_copy_of(incarnation);
+        }
+
+        replica.set_presence(incarnation, presence, effects);
+        if !replica.members.contains_key(&incarnation) {
+            self.acks.remove(incarnation);
         }
     }
 
@@ -297,6 +324,11 @@ impl MeshHandler for Node {
     }
 
     fn retired(&self) {
+        // Nobody must copy its sessions any more. A run that has not served may yet be outranked.
+        if *self.is_ready.borrow() {
+            self.mesh.close();
+        }
+
         if self.is_leaving.load(Ordering::Relaxed) {
             return;
         }
@@ -329,7 +361,7 @@ impl MeshHandler for Node {
             // Without a link, the membership alone decides whether the peer is up. No change is
             // missed: one that the roster does not show yet will arrive through `set_presence`.
             let presence = self.roster.lock().presence(peer);
-            replica.set_presence(incarnation, presence, effects);
+            self.apply_presence(replica, peer, presence, effects);
         });
     }
 

@@ -38,7 +38,8 @@ pub enum Obstacle {
     #[error("this node is still looking for others")]
     Looking,
     /// A seed does not say whether it holds sessions. The node waits for its answer, unless it
-    /// [expects](crate::ClusterStoreBuilder::expected_nodes) fewer nodes than there are seeds.
+    /// [expects](crate::ClusterStoreBuilder::expected_nodes) fewer nodes than there are seeds. Or a
+    /// node calls this one by its name, and may be of its cluster, although no seed leads to it.
     #[error("{seed} may hold sessions: {reason}")]
     Seed {
         /// The name or the address of the seed.
@@ -148,6 +149,16 @@ impl Node {
             for (seed, reason) in silent {
                 obstacles.push(Obstacle::Seed { seed, reason });
             }
+        }
+
+        if let Some(caller) = self.doubtful_caller(uptime) {
+            obstacles.push(Obstacle::Seed {
+                seed: caller.to_string(),
+                reason:
+                    "it calls this node by its name, but no seed leads to it: add it to the seeds, \
+                         or if it belongs to another cluster, make that one forget this name"
+                        .to_owned(),
+            });
         }
         obstacles
     }

@@ -23,7 +23,7 @@ pub struct MemberStatus {
     pub address: SocketAddr,
     /// The start of its process, by its own clock.
     pub started_at: Timestamp,
-    /// True while it answers the membership protocol.
+    /// True while it answers: the membership protocol, this node, or one that relays changes.
     pub is_up: bool,
     /// True while it exchanges sessions with this node.
     pub is_linked: bool,

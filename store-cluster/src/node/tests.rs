@@ -326,3 +326,34 @@ async fn the_status_names_a_node_whose_clock_is_seconds_ahead() {
     let warning = "the clock of node two is 4 s ahead of this node's";
     assert_eq!(one.status().await.unwrap().warnings, [warning]);
 }
+
+#[tokio::test]
+async fn a_node_that_reaches_nobody_says_that_its_changes_are_lost_when_it_leaves() {
+    let closed = "127.0.0.1:1".parse().unwrap();
+    let one = builder(closed).bootstrap_wait(Duration::ZERO);
+    let one = one.start().await.unwrap();
+    let two = builder(one.address()).start().await.unwrap();
+    two.ready().await;
+
+    drop(two);
+    let is_down = || {
+        one.members()
+            .iter()
+            .any(|peer| !peer.is_up && !peer.is_linked)
+    };
+    eventually(is_down, "its peer is down").await;
+    let id = SessionId::generate(Shard::random());
+    let new = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
+    one.create(id, &new).await.unwrap();
+
+    assert_eq!(
+        one.leave().await.unwrap_err().kind(),
+        ErrorKind::Unavailable
+    );
+}
+
+#[tokio::test]
+async fn a_forget_after_of_a_few_seconds_is_refused() {
+    let hasty = builder("127.0.0.1:1".parse().unwrap()).forget_after(Duration::from_secs(9));
+    assert_eq!(hasty.start().await.unwrap_err().kind(), ErrorKind::Config);
+}

@@ -28,11 +28,16 @@ impl Replica {
             Some(Row::Live(packed)) if self.safe_time(now) >= packed.record.deadline() => {
                 Ok(LoadOutcome::Absent)
             }
+            // Only this node's clock has made it expire, and some nodes cannot be asked about that.
+            Some(Row::Live(packed))
+                if self.disputed_jump(now).is_some() && self.outlives_jump(now, &packed.record) =>
+            {
+                self.check_ready()?;
+                Err(ReplicaError::Uncertain)
+            }
             Some(Row::Dead(tombstone)) => Ok(match tombstone.remembered(now.wall) {
                 None => LoadOutcome::Absent,
-                Some(ended) if tombstone.dead.is_replaced => {
-                    LoadOutcome::Ended(Ended::clone(ended))
-                }
+                Some(ended) if tombstone.is_replaced => LoadOutcome::Ended(Ended::clone(ended)),
                 Some(Ended { at, .. }) => LoadOutcome::Ended(Ended {
                     at: *at,
                     secrets: Vec::new(),
@@ -77,19 +82,23 @@ impl Replica {
         looked_up: LookedUp,
         effects: &mut Effects,
     ) -> Result<Written<bool>, ReplicaError> {
-        let was_live = matches!(self.load(now, id, looked_up)?, LoadOutcome::Live(_));
-
-        // If only a jump of the clock has made it expire, it lives again when the clock is set
-        // back.
         let record = self.table.record(id);
-        if !record.is_some_and(|record| record.is_live(self.safe_time(now))) {
+        let Some(record) = record.filter(|record| self.outlives_jump(now, record)) else {
+            // This fails if a peer may have the session.
+            self.load(now, id, looked_up)?;
             return Ok(Written::nothing(false));
-        }
+        };
+        let was_live = record.is_live(now.wall);
 
         self.check_ready()?;
         let items = self.end_of(id, remember).into_iter().collect();
         let (seq, _) = self.commit(now, items, effects);
         Ok(Written::as_op(was_live, seq))
+    }
+
+    /// Returns true if a session is live, or lives again once a jump of the clock is set back.
+    fn outlives_jump(&self, now: Now, record: &Record) -> bool {
+        record.is_live(self.safe_time(now))
     }
 
     /// Returns at most `limit` live sessions after `after`, in the order of their ids.

@@ -30,6 +30,11 @@ const COUNTER_BITS: u32 = 16;
 /// The greatest time by which the clock of another replica may be ahead.
 const MAX_AHEAD: Duration = Timeouts::MAX_ABSOLUTE;
 
+/// Returns a time of the hybrid clock in whole seconds since 1970.
+pub(super) fn seconds_of(time: u64) -> u32 {
+    u32::try_from((time >> COUNTER_BITS) / 1_000).unwrap_or(u32::MAX)
+}
+
 impl HybridClock {
     pub(crate) fn new(incarnation: Incarnation) -> Self {
         let [.., high, low] = incarnation.0.to_be_bytes();

@@ -118,7 +118,6 @@ impl Replica {
         let Some(member) = self.members.get_mut(&peer) else {
             return false;
         };
-        let mut number = member.sent;
         let is_peer_ready = member.is_ready;
         // Take the link out for now, because `next_frame` borrows the whole replica.
         let Some(mut link) = member.link.take() else {
@@ -127,12 +126,12 @@ impl Replica {
 
         let mut has_more = true;
         while out.len() < budget && has_more {
-            number += 1;
+            let number = self.frames_sent + 1;
             has_more = self.next_frame(now, peer, &mut link, is_peer_ready, number, out);
+            self.frames_sent += u64::from(has_more);
         }
 
         if let Some(member) = self.members.get_mut(&peer) {
-            member.sent = number;
             member.link = Some(link);
         }
         has_more

@@ -1,16 +1,17 @@
 //! Garbage collection: removing expired sessions, and the tombstones that every node has.
 //!
 //! A tombstone takes the place of an ended session, so that a late copy cannot revive it. Nothing
-//! is removed by the wall clock alone: see `steady.rs`.
+//! is removed by the wall clock alone (`steady.rs`), nor while an old copy needs it (`horizon.rs`).
 
 use session_core::store::{SessionId, Timestamp};
 
 use super::Replica;
 use super::clock::Now;
-use super::effect::ReplicaError;
+use super::effect::{Effects, ReplicaError};
+use super::limit::has_expired_early;
 use super::row::Row;
 use super::table::Usage;
-use crate::state::Live;
+use crate::state::{Dead, Item, Live, State};
 
 /// The number of sessions that are examined in one tick.
 const STEP: usize = 256;
@@ -18,7 +19,7 @@ const STEP: usize = 256;
 impl Replica {
     /// Examines the next few rows. Removes those that no node needs any more, and strips old
     /// tombstones of their details.
-    pub(super) fn collect_garbage(&mut self, now: Now) {
+    pub(super) fn collect_garbage(&mut self, now: Now, effects: &mut Effects) {
         let wall = self.safe_time(now);
         let now = Now { wall, ..now };
 
@@ -46,7 +47,16 @@ impl Replica {
         self.timers.gc_position = last.filter(|_| count == STEP);
 
         for id in garbage {
-            self.remove(id);
+            match self.table.get(id) {
+                // A copy that has missed the earlier deadline would bring the session back.
+                Some(Row::Live(packed))
+                    if has_expired_early(packed, wall) && wall < packed.until() =>
+                {
+                    let end = State::Dead(Dead::until(packed.until()));
+                    self.merge(now, None, Item::Session(id, end), effects);
+                }
+                _ => self.remove(id),
+            }
         }
         for (id, tombstone) in stripped {
             self.table.put(id, Row::Dead(tombstone));
@@ -65,9 +75,10 @@ impl Replica {
             Row::Live(packed) => now.wall >= packed.record.expires_at() + skew,
             Row::Part(live) => now.wall >= live.until + skew,
             Row::Dead(tombstone) => {
-                // Either every node knows of the end, or every copy has expired by now.
+                // Either every copy has the end, or every copy has expired by now.
                 let is_spread = tombstone.time <= self.settled();
-                let is_over = is_spread || now.wall >= tombstone.dead.until + skew;
+                let is_needed = !is_spread || self.is_within_horizon(tombstone.created);
+                let is_over = !is_needed || now.wall >= tombstone.until + skew;
                 is_over && tombstone.remembered(now.wall).is_none()
             }
         }
@@ -99,8 +110,7 @@ impl Replica {
         // Sessions that a jump of the clock has made expire are kept for the few seconds until the
         // members have agreed with it, but take nobody's place.
         let mut uncounted = Vec::new();
-        if self.timers.first_expiry <= now.wall && safe_time < now.wall && self.is_linked_with_all()
-        {
+        if self.timers.first_expiry <= now.wall && safe_time < now.wall && self.has_witnesses() {
             uncounted = self.expired(now.wall, leaving);
         }
         if self.has_capacity(live, leaving, &uncounted) {

@@ -42,7 +42,7 @@ impl Replica {
         let mut ends = Vec::new();
         for (id, row) in self.table.in_shard(self.shard_of(subject)) {
             let (time, dead) = match row {
-                Row::Dead(tombstone) => (tombstone.time, tombstone.dead),
+                Row::Dead(tombstone) => (tombstone.time, tombstone.dead()),
                 Row::Live(packed) if ended.contains(&id) || has_expired_early(packed, now) => {
                     // There is no tombstone yet, so this counts as the latest end.
                     (u64::MAX, Dead::until(packed.until()))
@@ -119,7 +119,7 @@ impl Replica {
 }
 
 /// Returns true if a session has reached a deadline that was brought forward.
-fn has_expired_early(packed: &Packed, now: Timestamp) -> bool {
+pub(super) fn has_expired_early(packed: &Packed, now: Timestamp) -> bool {
     let deadline = packed.record.deadline();
     deadline <= now && deadline < packed.until()
 }

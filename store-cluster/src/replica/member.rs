@@ -18,6 +18,8 @@ pub(crate) enum Presence {
     Up,
     /// The peer does not answer. It may return with sessions that nobody else has.
     Down,
+    /// The peer was down for so long that nobody waits for it. It may still return.
+    Dropped,
     /// The peer has left, was replaced by a newer incarnation, or was forgotten. It can never
     /// return.
     Gone,
@@ -28,8 +30,6 @@ pub(crate) enum Presence {
 pub(crate) struct Member {
     pub(crate) presence: Presence,
     pub(crate) link: Option<Link>,
-    /// The number of the last frame written for the peer, over any link.
-    pub(crate) sent: u64,
     /// The number of the last frame accepted from the peer. Older frames are refused.
     pub(crate) received: u64,
     /// The operations that the peer has, according to its own status messages.
@@ -42,6 +42,10 @@ pub(crate) struct Member {
     pub(crate) waiting_since: Option<Duration>,
     /// True if that has lasted for long: see `relay.rs`.
     pub(crate) is_stalled: bool,
+    /// True if it has been down for minutes: see `lookup.rs`.
+    pub(crate) is_overdue: bool,
+    /// The time at which it was last alive, if that is known: see `horizon.rs`.
+    pub(crate) alive_at: Option<u32>,
 }
 
 impl Member {

@@ -8,10 +8,10 @@ use session_core::store::feed::FeedItem;
 use session_core::store::{Ended, Record, Remember, SessionId, Subject};
 
 use super::Replica;
-use super::clock::Now;
+use super::clock::{Now, seconds_of};
 use super::effect::{Effect, Effects};
 use super::lookup::UNATTENDED;
-use super::row::{Row, Tombstone};
+use super::row::{Row, Tombstone, creation_of};
 use crate::state::{Dead, Fence, Incarnation, Item, Live, State};
 use crate::wire::Message;
 
@@ -56,6 +56,7 @@ impl Replica {
             // deadline.
             Some(Row::Dead(_)) => {
                 self.put_tombstone(now, id, Dead::until(part.until), effects);
+                self.date_tombstone(id, creation_of(part));
                 return;
             }
             Some(Row::Part(live)) => Live::clone(live),
@@ -115,35 +116,53 @@ impl Replica {
 
     /// Replaces a session by its tombstone.
     fn put_tombstone(&mut self, now: Now, id: SessionId, dead: Dead, effects: &mut Effects) {
-        let mut tombstone = Tombstone {
-            dead,
-            time: self.clock.stamp(now.wall).time,
-            ended: None,
-        };
+        let time = self.clock.stamp(now.wall).time;
         let mut was_live = false;
-        match self.table.get(id) {
-            Some(Row::Dead(known)) => {
-                tombstone.dead = known.dead.merged(dead);
-                if tombstone.dead == known.dead {
-                    return;
-                }
-                tombstone.ended.clone_from(&known.ended);
-            }
+        let (dead, created, ended) = match self.table.get(id) {
+            Some(Row::Dead(known)) if known.dead().merged(dead) == known.dead() => return,
+            Some(Row::Dead(known)) => (
+                known.dead().merged(dead),
+                known.created,
+                known.ended.clone(),
+            ),
             Some(Row::Live(packed)) => {
-                tombstone.dead = dead.merged(Dead::until(packed.until()));
                 was_live = packed.record.is_live(now.wall);
                 // Keep the secrets: another node may report later that the session was replaced.
                 let ended = Ended::of(&packed.record, now.wall, Remember::Secrets);
-                tombstone.ended = was_live.then(|| Box::new(ended));
+                (
+                    dead.merged(Dead::until(packed.until())),
+                    seconds_of(packed.created().time),
+                    was_live.then(|| Box::new(ended)),
+                )
             }
-            Some(Row::Part(live)) => tombstone.dead = dead.merged(Dead::until(live.until)),
-            None => {}
-        }
+            Some(Row::Part(live)) => (dead.merged(Dead::until(live.until)), 0, None),
+            None => (dead, 0, None),
+        };
+        let tombstone = Tombstone {
+            until: dead.until,
+            is_replaced: dead.is_replaced,
+            created,
+            time,
+            ended,
+        };
 
         self.touched.remove(&id);
         self.put(id, Row::Dead(tombstone));
         if was_live {
             effects.push(Effect::Feed(FeedItem::Ended(id)));
+        }
+    }
+
+    /// Notes when an ended session was created, unless that is known.
+    fn date_tombstone(&mut self, id: SessionId, created: u32) {
+        if let Some(Row::Dead(known)) = self.table.get(id)
+            && known.created < created
+        {
+            let tombstone = Tombstone {
+                created,
+                ..known.clone()
+            };
+            self.table.put(id, Row::Dead(tombstone));
         }
     }
 
@@ -190,8 +209,12 @@ impl Replica {
         ended
     }
 
-    /// Drops the names of removed entries once every node has the removal.
+    /// Drops the names of removed entries once every copy of the session has the removal.
     fn drop_removed(&self, live: &mut Live) {
+        if self.is_within_horizon(creation_of(live)) {
+            return;
+        }
+
         let settled = self.settled();
         live.entries
             .retain(|_, register| register.value.is_some() || register.stamp.time > settled);

@@ -12,7 +12,8 @@
 //! | `ring.rs`, `log.rs`, `link.rs`, `member.rs` | what is kept for peers, and known about them |
 //! | `lookup.rs`, `open_lookups.rs` | querying the peers before answering "no such session" |
 //! | `relay.rs` | getting around a missing link |
-//! | `gc.rs`, `steady.rs`, `verify.rs` | garbage collection, its clock, and comparing two nodes |
+//! | `gc.rs`, `steady.rs`, `horizon.rs` | garbage collection, its clock, and what it spares |
+//! | `verify.rs` | comparing two nodes |
 //!
 //! An *operation* is a change that one node, its *origin*, has made and numbered (`seq`). It
 //! consists of *items*: states of sessions and fences. `docs/cluster-internals.md` follows an
@@ -25,6 +26,7 @@ mod commit;
 mod effect;
 mod frames;
 mod gc;
+mod horizon;
 mod limit;
 mod link;
 mod log;
@@ -52,6 +54,7 @@ use std::time::Duration;
 use session_core::store::{SessionId, Shard, Subject, Timestamp};
 
 use self::clock::HybridClock;
+use self::horizon::Horizon;
 use self::link::Link;
 use self::log::Logs;
 use self::member::{Reports, Stability};
@@ -65,6 +68,7 @@ use crate::wire::{Message, Protocol};
 pub(crate) use self::clock::Now;
 pub(crate) use self::effect::{Alarm, Effect, Effects, LookedUp, LookupId, ReplicaError, Written};
 pub(crate) use self::frames::FrameError;
+pub(crate) use self::horizon::OldCopies;
 pub(crate) use self::member::{Member, Presence};
 #[cfg(test)]
 pub(crate) use self::options::BUCKETS;
@@ -92,10 +96,15 @@ pub(crate) struct Replica {
     pub(crate) known: VersionVector,
     pub(crate) logs: Logs,
     pub(crate) ring: Ring,
-    /// The peers that are not gone, whether or not they are reachable.
+    /// The peers that are neither gone nor dropped, whether or not they are reachable.
     pub(crate) members: BTreeMap<Incarnation, Member>,
     /// The incarnations that can never return.
     pub(crate) gone: BTreeSet<Incarnation>,
+    /// True if this node has dropped its last member, and has had no link since.
+    pub(crate) is_stranded: bool,
+    /// The number of the last frame written for any peer. A dropped peer may remember its own.
+    pub(crate) frames_sent: u64,
+    pub(crate) horizon: Horizon,
     pub(crate) own_reports: Reports,
     pub(crate) stability: Stability,
     pub(crate) lookups: Lookups,
@@ -137,6 +146,9 @@ impl Replica {
             ring: Ring::new(options.ring_bytes),
             members: BTreeMap::new(),
             gone: BTreeSet::new(),
+            is_stranded: false,
+            frames_sent: 0,
+            horizon: Horizon::default(),
             own_reports: Reports::default(),
             stability: Stability::default(),
             lookups: Lookups::default(),
@@ -169,7 +181,7 @@ impl Replica {
     }
 
     pub(super) fn has_always_been_alone(&self) -> bool {
-        self.members.is_empty() && self.gone.is_empty()
+        self.members.is_empty() && self.gone.is_empty() && !self.is_within_horizon(0)
     }
 
     pub(super) fn is_linked_with_all(&self) -> bool {
@@ -193,6 +205,7 @@ impl Replica {
             return;
         }
 
+        self.is_stranded = false;
         let member = self.members.entry(peer).or_default();
         member.presence = Presence::Up;
         member.link = Some(Link::new(protocol));
@@ -221,23 +234,33 @@ impl Replica {
         }
 
         effects.push(Effect::MembersChanged);
-        if presence == Presence::Gone {
-            self.unlinked(peer, effects);
-            self.members.remove(&peer);
-            self.gone.insert(peer);
-            return;
+        match presence {
+            Presence::Up | Presence::Down => {
+                self.members.entry(peer).or_default().presence = presence;
+            }
+            // It has returned at the last moment.
+            Presence::Dropped if self.link(peer).is_some() => {}
+            Presence::Dropped => {
+                self.members.remove(&peer);
+                self.is_stranded = self.members.is_empty();
+            }
+            Presence::Gone => {
+                self.unlinked(peer, effects);
+                self.members.remove(&peer);
+                self.gone.insert(peer);
+            }
         }
-        self.members.entry(peer).or_default().presence = presence;
     }
 
     /// Does the periodic work. To be called about every 50 ms.
     pub(crate) fn tick(&mut self, now: Now, effects: &mut Effects) {
         self.tick_steady_clock(now);
+        self.tick_horizon(now);
         self.request_relays(effects);
         self.relay(effects);
         self.lookups.tick(now, effects);
         self.enforce_limits(now, effects);
-        self.collect_garbage(now);
+        self.collect_garbage(now, effects);
 
         if now.uptime >= self.timers.touches + TOUCHES_EVERY {
             self.timers.touches = now.uptime;

@@ -51,10 +51,19 @@ impl Relay {
 impl Replica {
     /// Returns true if a member answers: to this node, to the membership protocol, or to a relay.
     pub(crate) fn is_alive(&self, peer: Incarnation, member: &Member) -> bool {
+        member.presence == Presence::Up || self.reaches(peer, member)
+    }
+
+    fn reaches(&self, peer: Incarnation, member: &Member) -> bool {
         let mut links = self.members.values().flat_map(|other| &other.link);
-        member.presence == Presence::Up
-            || member.link.is_some()
-            || links.any(|link| link.relay.reaches.contains(&peer))
+        member.link.is_some() || links.any(|link| link.relay.reaches.contains(&peer))
+    }
+
+    /// Returns the members that get this node's operations, directly or through a relay.
+    pub(crate) fn reached(&self) -> BTreeSet<Incarnation> {
+        let members = self.members.iter();
+        let reached = members.filter(|(peer, member)| self.reaches(**peer, member));
+        reached.map(|(peer, _)| *peer).collect()
     }
 
     /// Tells the peers with which members this node has no link.

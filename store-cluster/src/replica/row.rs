@@ -9,6 +9,7 @@
 use session_core::store::record::Header;
 use session_core::store::{Ended, REMEMBERED, Record, Timestamp};
 
+use super::clock::seconds_of;
 use crate::state::{Dead, LastChange, Live, Register, Secret, SessionHeader, Stamp, State};
 use crate::wire::{Reader, WireError, Writer, read_live, write_live};
 
@@ -44,11 +45,23 @@ enum Extra {
 /// The end of a session.
 #[derive(Clone, Debug)]
 pub(crate) struct Tombstone {
-    pub(crate) dead: Dead,
+    // The fields of `Dead`. Its padding would make every row a word longer.
+    pub(crate) until: Timestamp,
+    pub(crate) is_replaced: bool,
+    /// The creation of the session, in the unit of the horizon. 0 if it is unknown.
+    pub(crate) created: u32,
     /// The time at which this replica learned of the end, in the unit of [`Stamp::time`].
     pub(crate) time: u64,
     /// The instant of the end and the session's secrets. Dropped after a minute.
     pub(crate) ended: Option<Box<Ended>>,
+}
+
+/// Returns the creation of a session in the unit of the horizon, or 0 if this part does not say.
+pub(super) fn creation_of(live: &Live) -> u32 {
+    match &live.header {
+        Some(header) => seconds_of(header.stamp.time),
+        None => live.creation_note().unwrap_or_default(),
+    }
 }
 
 impl Row {
@@ -63,7 +76,7 @@ impl Row {
         match self {
             Self::Live(packed) => State::Live(Box::new(packed.unpack())),
             Self::Part(live) => State::Live(live.clone()),
-            Self::Dead(tombstone) => State::Dead(tombstone.dead),
+            Self::Dead(tombstone) => State::Dead(tombstone.dead()),
         }
     }
 
@@ -73,7 +86,7 @@ impl Row {
         match self {
             Self::Live(packed) => packed.until(),
             Self::Part(live) => live.until,
-            Self::Dead(tombstone) => tombstone.dead.until,
+            Self::Dead(tombstone) => tombstone.until,
         }
     }
 
@@ -86,6 +99,13 @@ impl Row {
 }
 
 impl Tombstone {
+    pub(crate) const fn dead(&self) -> Dead {
+        Dead {
+            until: self.until,
+            is_replaced: self.is_replaced,
+        }
+    }
+
     /// Returns the details of the end, unless they are too old.
     pub(crate) fn remembered(&self, now: Timestamp) -> Option<&Ended> {
         self.ended

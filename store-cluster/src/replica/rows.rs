@@ -91,12 +91,15 @@ mod tests {
 
     use super::*;
     use crate::replica::row::Tombstone;
-    use crate::state::Dead;
 
     fn row(time: u64) -> Row {
-        let dead = Dead::until(Timestamp::MAX);
-        let ended = None;
-        Row::Dead(Tombstone { dead, time, ended })
+        Row::Dead(Tombstone {
+            until: Timestamp::MAX,
+            is_replaced: false,
+            created: 0,
+            time,
+            ended: None,
+        })
     }
 
     fn time(row: &Row) -> u64 {

@@ -11,7 +11,7 @@ use super::Replica;
 use super::link::Scan;
 use super::log::Key;
 use super::row::Row;
-use crate::state::{Incarnation, Item, VersionVector};
+use crate::state::{Incarnation, Item, Live, VersionVector};
 use crate::wire::Message;
 
 /// The approximate maximum size of one frame, in bytes.
@@ -143,8 +143,7 @@ impl Replica {
                 if self.is_full(items, bytes) {
                     return;
                 }
-                bytes += approximate_size(row);
-                items.push(Item::Session(id, row.state()));
+                bytes += self.collect_row(id, row, items);
                 *after = Some(id);
             }
         }
@@ -170,8 +169,7 @@ impl Replica {
                 let Some(row) = self.table.get(*id) else {
                     return 0;
                 };
-                items.push(Item::Session(*id, row.state()));
-                approximate_size(row)
+                self.collect_row(*id, row, items)
             }
             Key::Fence(subject) => {
                 let Some(fence) = self.fences.get(subject) else {
@@ -193,6 +191,19 @@ impl Replica {
                 bytes
             }
         }
+    }
+
+    fn collect_row(&self, id: SessionId, row: &Row, items: &mut Vec<Item>) -> usize {
+        items.push(Item::Session(id, row.state()));
+
+        // Without the note, a peer that never had the session would keep its tombstone for long.
+        if let Row::Dead(tombstone) = row
+            && tombstone.created > self.horizon()
+        {
+            let note = Live::note_creation(tombstone.until, tombstone.created);
+            items.push(Item::live(id, note));
+        }
+        approximate_size(row)
     }
 
     const fn is_full(&self, items: &[Item], bytes: usize) -> bool {

@@ -25,6 +25,8 @@ const MAX_LEAD: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) struct SteadyClock {
     /// `None` before the first tick.
     epoch: Option<Timestamp>,
+    /// True once the steady clock of a peer has agreed with this node's wall clock.
+    is_confirmed: bool,
     trial: Option<Trial>,
     last_tick: Duration,
 }
@@ -70,14 +72,25 @@ impl Replica {
         if self.has_always_been_alone() {
             self.steady.epoch = None;
         }
-        self.steady.tick(now, self.is_linked_with_all());
+        self.steady.tick(now, self.has_witnesses());
         self.clock.limit_to(self.steady_time(now) + MAX_LEAD);
     }
 
-    /// Sets the steady clock of a joining node to that of a ready peer. The wall clocks of both may
+    /// Returns true if all nodes that could dispute this one's clock are linked with it.
+    pub(super) fn has_witnesses(&self) -> bool {
+        self.is_linked_with_all() && !self.is_stranded
+    }
+
+    /// Takes note of the steady clock of a ready peer.
+    ///
+    /// If it agrees with the wall clock, that is right, and it was the uptime that stood still, as
+    /// in a paused virtual machine. Otherwise a joining node adopts it: the wall clocks of both may
     /// be wrong together.
     pub(crate) fn adopt_steady_time(&mut self, now: Now, time: Timestamp) {
-        if !self.is_ready {
+        if now.wall.since(time).max(time.since(now.wall)) <= self.options.max_skew {
+            self.steady.epoch = Some(now.wall - now.uptime);
+            self.steady.is_confirmed = true;
+        } else if !self.is_ready && !self.steady.is_confirmed {
             self.steady.epoch = Some(time - now.uptime);
         }
     }
@@ -98,10 +111,15 @@ impl Replica {
         now.wall.min(self.steady_time(now))
     }
 
+    /// Returns true if the wall clock has jumped ahead, and the steady clock has not followed.
+    pub(crate) fn is_clock_in_doubt(&self, now: Now) -> bool {
+        self.safe_time(now) < now.wall
+    }
+
     /// Returns how far the wall clock has jumped ahead, if a member is not there to agree with it.
     pub(crate) fn disputed_jump(&self, now: Now) -> Option<Duration> {
         let beyond = now.wall.since(self.steady_time(now));
-        let is_disputed = !beyond.is_zero() && !self.is_linked_with_all();
+        let is_disputed = !beyond.is_zero() && !self.has_witnesses();
         is_disputed.then(|| beyond + self.options.max_skew)
     }
 }

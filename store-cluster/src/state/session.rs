@@ -112,6 +112,8 @@ const ENDS: u8 = 65;
 const MAX_ENDS: usize = 32;
 /// The length of one: the id, [`Dead::until`] and [`Dead::is_replaced`].
 const END_BYTES: usize = 16 + 8 + 1;
+/// The number of the opaque register of a [creation note](Live::note_creation).
+const CREATED: u8 = 66;
 
 impl Dead {
     pub(crate) const fn until(until: Timestamp) -> Self {
@@ -304,6 +306,19 @@ impl Live {
             .to_be_bytes();
         let policy = u8::from(limit.policy == LimitPolicy::Refuse);
         self.opaque.insert(LIMIT, Box::new([a, b, c, d, policy]));
+    }
+
+    /// A part that says when a session was created, in seconds of the hybrid clock. It follows the
+    /// session's end, whose encoding cannot grow. Earlier releases ignore it there.
+    pub(crate) fn note_creation(until: Timestamp, created: u32) -> Self {
+        let mut note = Self::empty(until);
+        note.opaque.insert(CREATED, Box::new(created.to_be_bytes()));
+        note
+    }
+
+    pub(crate) fn creation_note(&self) -> Option<u32> {
+        let bytes = self.opaque.get(&CREATED)?.first_chunk()?;
+        Some(u32::from_be_bytes(*bytes))
     }
 
     /// Returns the ends that the session's sign-in knew of, and other nodes may not have known.

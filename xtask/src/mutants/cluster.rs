@@ -142,7 +142,7 @@ pub(super) const OF_REPLICAS: [Mutation; 20] = [
 ];
 
 /// For the simulation of whole nodes.
-pub(super) const OF_NODES: [Mutation; 23] = [
+pub(super) const OF_NODES: [Mutation; 34] = [
     Mutation {
         wrong: "a restarted node knows nothing of lost nodes",
         file: "member/roster.rs",
@@ -194,8 +194,8 @@ pub(super) const OF_NODES: [Mutation; 23] = [
     Mutation {
         wrong: "a joining node trusts its own wall clock",
         file: "replica/steady.rs",
-        line: "if !self.is_ready {",
-        instead: "if !BROKEN && !self.is_ready {",
+        line: "!self.is_ready && !self.steady.is_confirmed",
+        instead: "!BROKEN && !self.is_ready && !self.steady.is_confirmed",
     },
     Mutation {
         wrong: "a session is absent as soon as the wall clock says so",
@@ -230,8 +230,8 @@ pub(super) const OF_NODES: [Mutation; 23] = [
     Mutation {
         wrong: "a node accepts a call that is meant for another",
         file: "node/introductions.rs",
-        line: "is_acquainted || is_restarted",
-        instead: "BROKEN || is_acquainted || is_restarted",
+        line: "if is_acquainted {",
+        instead: "if BROKEN || is_acquainted {",
     },
     Mutation {
         wrong: "a namesake of another cluster counts as a restart",
@@ -280,5 +280,71 @@ pub(super) const OF_NODES: [Mutation; 23] = [
         file: "member/membership.rs",
         line: "if own != self.foca.identity().peer",
         instead: "if !BROKEN && own != self.foca.identity().peer",
+    },
+    Mutation {
+        wrong: "an old copy finds no tombstones",
+        file: "replica/gc.rs",
+        line: "self.is_within_horizon(tombstone.created)",
+        instead: "!BROKEN && self.is_within_horizon(tombstone.created)",
+    },
+    Mutation {
+        wrong: "a new node does not inherit the horizon",
+        file: "replica/horizon.rs",
+        line: "saturated(theirs.horizon)",
+        instead: "if BROKEN { 0 } else { saturated(theirs.horizon) }",
+    },
+    Mutation {
+        wrong: "a retired node keeps its port open",
+        file: "node/driver.rs",
+        line: "if *self.is_ready.borrow() {",
+        instead: "if !BROKEN && *self.is_ready.borrow() {",
+    },
+    Mutation {
+        wrong: "an empty answer of the DNS makes a namesake a restart",
+        file: "member/seeds.rs",
+        line: "!seeds.is_empty() && seeds.iter().all(is_among)",
+        instead: "(BROKEN || !seeds.is_empty()) && seeds.iter().all(is_among)",
+    },
+    Mutation {
+        wrong: "a node whose seed was removed refuses its own cluster",
+        file: "node/introductions.rs",
+        line: "has_found_nothing && self",
+        instead: "!BROKEN && has_found_nothing && self",
+    },
+    Mutation {
+        wrong: "a node starts empty while its cluster calls it",
+        file: "node/introductions.rs",
+        line: "uptime < at + CALLS_AGAIN",
+        instead: "!BROKEN && uptime < at + CALLS_AGAIN",
+    },
+    Mutation {
+        wrong: "a lost node keeps tokens uncertain for ever",
+        file: "replica/lookup.rs",
+        line: "|| self.outvotes_the_lost()",
+        instead: "|| !BROKEN && self.outvotes_the_lost()",
+    },
+    Mutation {
+        wrong: "a node that a relay reaches counts as down",
+        file: "member/roster.rs",
+        line: "self.reached.contains(",
+        instead: "!BROKEN && self.reached.contains(",
+    },
+    Mutation {
+        wrong: "the clock of a paused node stays in doubt",
+        file: "replica/steady.rs",
+        line: "if now.wall.since(time)",
+        instead: "if !BROKEN && now.wall.since(time)",
+    },
+    Mutation {
+        wrong: "a node that has dropped all others trusts its own clock",
+        file: "replica/steady.rs",
+        line: "!self.is_stranded",
+        instead: "(BROKEN || !self.is_stranded)",
+    },
+    Mutation {
+        wrong: "a node that disputes the clock is dropped",
+        file: "member/membership.rs",
+        line: "disputing.contains(&peer.addr)",
+        instead: "!BROKEN && disputing.contains(&peer.addr)",
     },
 ];

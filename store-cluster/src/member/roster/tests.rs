@@ -148,3 +148,35 @@ fn the_number_of_gone_nodes_is_limited() {
     }
     assert_eq!(roster.nodes.len(), MAX_GONE);
 }
+
+#[test]
+fn a_dropped_node_may_return_but_not_by_old_hearsay() {
+    let one = peer("one", 1, 10);
+    let [mut hasty, mut patient] = [(); 2].map(|()| Roster::default());
+    for roster in [&mut hasty, &mut patient] {
+        roster.found(&one);
+        for _ in 0..LOST {
+            roster.set_live(&live(&[]));
+        }
+    }
+
+    assert_eq!(hasty.drop_absent(LOST + 1, |_| false), []);
+    assert_eq!(
+        hasty.drop_absent(LOST, |_| false),
+        [(one.clone(), Presence::Dropped)]
+    );
+    assert_eq!(hasty.merge(&patient.briefing()), []);
+    assert_eq!(hasty.addrs().len(), 1, "it is still dialled");
+    assert_eq!(hasty.found(&one), [(one, Presence::Down)]);
+}
+
+#[test]
+fn a_node_that_a_relay_reaches_is_not_forgotten() {
+    let mut roster = Roster::default();
+    let one = peer("one", 1, 10);
+    roster.found(&one);
+    roster.set_reached([Incarnation(1)].into());
+
+    assert_eq!(roster.set_live(&live(&[])), [(one.clone(), Presence::Up)]);
+    assert_eq!(roster.forget(&one.node), []);
+}

@@ -1,6 +1,7 @@
 //! Tests of single replicas, and of a few whose frames the test transports.
 
 mod frames;
+mod horizon;
 mod joining;
 mod limit;
 mod merging;

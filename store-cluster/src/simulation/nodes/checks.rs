@@ -191,7 +191,12 @@ impl World {
         let addresses = self.network.lock().dials / 10 / 4 / serving.len();
         let members = |machine: &usize| self.inspect(*machine, ClusterStore::members).len();
         let most = serving.iter().map(members).max().unwrap();
-        if addresses > 12 || most >= MAX_NODES {
+        let slots = if self.forgets {
+            serving.len()
+        } else {
+            MAX_NODES
+        };
+        if addresses > 12 || most >= slots {
             return Err(format!("a node has {most} members, and dials {addresses}"));
         }
         Ok(())
@@ -219,6 +224,7 @@ impl World {
             self.restart_among_slow_members();
             self.look_up_ended();
             self.check_ends()?;
+            self.check_retired(&strays)?;
         }
         for machine in strays {
             self.kill(machine);
@@ -229,10 +235,12 @@ impl World {
             }
         }
 
-        if self.wait_until(RECOVERY, Self::are_linked) && self.have_majority() {
+        if self.wait_until(RECOVERY, Self::are_linked) && (self.forgets || self.have_majority()) {
             self.check_clients()?;
         }
-        self.forget_lost();
+        if !self.forgets {
+            self.forget_lost();
+        }
         if !self.wait_until(RECOVERY, |world| world.are_linked() && world.are_at_rest()) {
             return Err(format!("the cluster does not recover: {}", self.describe()));
         }
@@ -254,6 +262,23 @@ impl World {
 
         self.network.lock().slow.clear();
         self.wait(SETTLE);
+    }
+
+    /// Checks that a node that has served, and knows that it is refused, has closed its links.
+    fn check_retired(&self, strays: &[usize]) -> Verdict {
+        let is_retired_and_listening = |machine: &&usize| {
+            let obstacles = self.inspect(**machine, ClusterStore::obstacles);
+            let has_served = self.last_operation(**machine).1 > 0;
+            let is_listening = self.network.lock().listens(self.machines[**machine].addr);
+            obstacles.contains(&Obstacle::Retired) && has_served && is_listening
+        };
+        match strays.iter().find(is_retired_and_listening) {
+            Some(machine) => Err(format!(
+                "{} is retired, and accepts calls",
+                self.machines[*machine].name
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Returns true if the members outnumber the lost nodes. Otherwise no node can tell whether it

@@ -19,6 +19,7 @@ use self::events::{Event, HOUR, Lasts, MINUTES, YEARS};
 use self::network::Outage;
 use self::world::{Verdict, World};
 use super::plan::sample_size;
+use crate::ClusterStore;
 
 /// The seconds after which a tombstone may be removed.
 const TOMBSTONE: u64 = 70;
@@ -31,6 +32,8 @@ const STORIES: u64 = 4;
 struct Story {
     seed: u64,
     size: usize,
+    /// True if the nodes have the option `forget_after`.
+    forgets: bool,
     /// Each event, and the position of the member that it concerns.
     events: Vec<(Event, usize)>,
 }
@@ -40,6 +43,7 @@ impl Story {
         Self {
             seed: 0,
             size: 3,
+            forgets: false,
             events: events.to_vec(),
         }
     }
@@ -50,7 +54,16 @@ impl Story {
         let events = (0..rng.usize(3..=7))
             .map(|_| (rng.choice(Event::ALL).unwrap(), rng.usize(..5)))
             .collect();
-        Self { seed, size, events }
+        Self {
+            seed,
+            size,
+            forgets: seed.is_multiple_of(2),
+            events,
+        }
+    }
+
+    fn forgetting(self, forgets: bool) -> Self {
+        Self { forgets, ..self }
     }
 
     fn play(&self, world: &mut World) -> Verdict {
@@ -96,7 +109,7 @@ fn play_all(stories: impl IntoIterator<Item = Story>) {
     let mut played = 0;
     let mut failed = 0;
     for story in stories {
-        let mut world = World::new(story.seed);
+        let mut world = World::new(story.seed, story.forgets);
         if let Err(what) = story.play(&mut world) {
             let at = world.now();
             println!("a story breaks the contract at {at} ms: {what}\n    {story:?}");
@@ -120,7 +133,7 @@ fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
         &[cut_off, update],
         &[(Event::Suspend(Lasts::Long), 2), redeploy],
         &[cut_off, (Event::Forget, 2), update],
-        &[(Event::HandOverBeyond, 2)],
+        &[(Event::HandOverBeyond, 2), update],
         &[(Event::SetClock(HOUR, Lasts::Moment), 2)],
         &[(ahead, 0)],
         &[(ahead, 2)],
@@ -156,7 +169,56 @@ fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
         &[(Event::BootWithAllClocks(MINUTES), 2)],
         &[(Event::Crashes(200), 0)],
     ];
-    play_all(stories.iter().copied().map(Story::on_three));
+    let with_forget_after: &[&[_]] = &[
+        &[cut_off],
+        &[cut_off, (ahead, 2)],
+        &[(ahead, 0), (ahead, 1)],
+        &[(Event::Suspend(Lasts::Long), 2), update],
+        &[(Event::BreakLink(Outage::Rejects), 0)],
+        &[(Event::Crashes(200), 0)],
+    ];
+    let three_against_three = Story {
+        size: 6,
+        ..Story::on_three(&[(Event::Split, 0)])
+    };
+
+    let forgetting = with_forget_after.iter().copied().map(Story::on_three);
+    let forgetting = forgetting
+        .chain([three_against_three])
+        .map(|story| story.forgetting(true));
+    play_all(
+        stories
+            .iter()
+            .copied()
+            .map(Story::on_three)
+            .chain(forgetting),
+    );
+}
+
+#[test]
+fn a_loss_costs_only_the_tombstones_of_the_sessions_that_were_alive() {
+    let mut world = World::new(0, false);
+    Story::on_three(&[]).play(&mut world).unwrap();
+    world.wait(2 * TOMBSTONE);
+    let usage = |world: &World, machine| world.inspect(machine, ClusterStore::usage);
+    let alive = usage(&world, 0).sessions;
+
+    // Users come and go while the node is lost, and the others are updated before they forget it.
+    world.happen(Event::Kill, 2).unwrap();
+    world.wait(30);
+    for _ in 0..alive {
+        world.serve_users(true).unwrap();
+    }
+    world.happen(Event::Update, 0).unwrap();
+    world.happen(Event::Forget, 2).unwrap();
+    assert!(usage(&world, 0).tombstones > alive);
+
+    world.happen(Event::Update, 0).unwrap();
+    world.wait(2 * TOMBSTONE);
+    assert_eq!(
+        [0, 1].map(|machine| usage(&world, machine).tombstones),
+        [alive; 2]
+    );
 }
 
 #[test]
@@ -171,7 +233,10 @@ fn a_cluster_survives_every_pair_of_events() {
 
     let count = usize::try_from(sample_size("CLUSTER_PAIRS", PAIRS)).unwrap();
     let sample = pairs.iter().step_by(pairs.len().div_ceil(count.max(1)));
-    play_all(sample.map(|pair| Story::on_three(pair)));
+    let stories = sample
+        .map(|pair| Story::on_three(pair))
+        .zip([false, true].into_iter().cycle());
+    play_all(stories.map(|(story, forgets)| story.forgetting(forgets)));
 }
 
 #[test]

@@ -121,6 +121,11 @@ impl Network {
         from == to || is_attached(from) && is_attached(to) && is_one_side && !drops
     }
 
+    pub(super) fn listens(&self, host: SocketAddr) -> bool {
+        let listener = self.listeners.get(&host);
+        listener.is_some_and(|listener| !listener.is_closed())
+    }
+
     /// Returns the answer to a request to connect, if one arrives.
     fn connect(&mut self, from: SocketAddr, to: SocketAddr) -> Option<io::Result<Socket>> {
         let outage = self.outages.get(&(from, to)).copied();

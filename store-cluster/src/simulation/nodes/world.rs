@@ -28,6 +28,8 @@ const STEP: u64 = 50;
 const CALL_STEP: u64 = 20;
 /// The milliseconds after the start of a process from which the DNS lists it.
 const DNS_LAG: u64 = 5_000;
+/// The option `forget_after`, where it is set: shorter than a long fault.
+const FORGET_AFTER: Duration = Duration::from_secs(30);
 
 /// The DNS name of the cluster under test.
 pub(super) const PRODUCTION: &str = "shop.production:7001";
@@ -88,6 +90,8 @@ pub(super) struct World {
     pub(super) machines: Vec<Machine>,
     /// The machines on which the operator wants the cluster to run.
     pub(super) members: Vec<usize>,
+    /// True if the nodes have the option `forget_after`.
+    pub(super) forgets: bool,
     pub(super) ledger: Ledger,
     pub(super) accounts: Vec<Account>,
     /// The token of a phone whose session has expired.
@@ -104,12 +108,13 @@ impl Drop for World {
 }
 
 impl World {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(super) fn new(seed: u64, forgets: bool) -> Self {
         Self {
             rng: fastrand::Rng::with_seed(seed),
             network: Arc::default(),
             machines: Vec::new(),
             members: Vec::new(),
+            forgets,
             ledger: Ledger::default(),
             accounts: Vec::new(),
             expired: None,
@@ -167,12 +172,16 @@ impl World {
         let machine = &mut self.machines[machine];
         self.network.lock().hosts.insert(machine.addr);
 
-        let builder = configure(ClusterStore::builder("shop"))
+        let mut builder = configure(ClusterStore::builder("shop"))
             .listen(&machine.addr.to_string())
             .node(&machine.name)
             .max_bytes(usize::MAX)
             .clock(Arc::clone(&machine.clock))
             .insecure_plaintext();
+        if self.forgets {
+            builder = builder.forget_after(FORGET_AFTER);
+        }
+
         let mut runtime = Builder::new_current_thread();
         let runtime = runtime.enable_time().start_paused(true).build().unwrap();
         let store = runtime.block_on(builder.start()).unwrap();
