@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use session_core::store::bulk::{Page, Walk};
 use session_core::store::encryption::KEYS;
-use session_core::store::{Scan, Subject};
+use session_core::store::{Consistency, Scan, Subject};
 use session_core::{Record, SessionError, StoreError};
 use tokio::sync::mpsc::Sender;
 use tokio::time::timeout;
@@ -106,6 +106,11 @@ impl Admin {
         };
 
         for pass in [Pass::Users, Pass::Others, Pass::Last] {
+            if self.is_clock_in_doubt().await {
+                let why = "this server's clock has jumped ahead, and hides sessions that other servers \
+                           still accept: correct it, or run the command on another server";
+                tally.fail(Failure::Store(why.to_owned()));
+            }
             self.run_pass(pass, scan, visitors, &mut tally, &on_progress)
                 .await;
         }
@@ -130,6 +135,18 @@ impl Admin {
             reply(replies, Reply::Warning(warning)).await?;
         }
         Ok(tally.ended)
+    }
+
+    /// Returns true if a node of a cluster takes sessions for expired that may live again.
+    async fn is_clock_in_doubt(&self) -> bool {
+        let store = self.sessions.store();
+        match store.abilities().status {
+            Some(node) if store.facts().consistency == Consistency::Eventual => node
+                .status()
+                .await
+                .is_ok_and(|status| status.is_clock_in_doubt),
+            _ => false,
+        }
     }
 
     async fn run_pass(

@@ -46,10 +46,7 @@ impl<'a> Printer<'a> {
         let (name, sentence) = match self.action {
             Action::End(_) => ("ended", format!("{} ended", sessions(count))),
             Action::Purge => ("removed", format!("{} removed", sessions(count))),
-            Action::Forget { .. } => (
-                "forgotten",
-                "forgotten. Run this against every other node as well".to_owned(),
-            ),
+            Action::Forget { .. } => ("forgotten", "forgotten".to_owned()),
             _ => ("sessions", count.to_string()),
         };
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use session_admin::Answers;
-use session_core::Sessions;
 use session_core::store::bulk::Page;
 use session_core::store::{ErrorKind, SessionId, Sharding, SharedStore, StoreError, Subject};
+use session_core::{ManualClock, Sessions};
 use store_cluster::ClusterStore;
 use store_layers::Sharded;
 use store_memory::MemoryStore;
@@ -113,6 +113,37 @@ async fn in_a_cluster_of_two() {
         .await
         .unwrap();
     try_all(&socket(folder.path(), "cluster.sock"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ending_all_fails_on_a_node_whose_clock_has_jumped_ahead() {
+    let folder = tempfile::tempdir().unwrap();
+    let clock = ManualClock::default();
+    let node = |clock| {
+        let builder = ClusterStore::builder("shop").listen("127.0.0.1:0");
+        builder.clock(clock).insecure_plaintext()
+    };
+    let first = node(ManualClock::default()).start().await.unwrap();
+    let second = node(clock.clone()).seeds([first.address().to_string().as_str()]);
+    let second = second.start().await.unwrap();
+    second.ready().await;
+    let path = folder.path().join("cluster.sock");
+    let _answers = Answers::new(Sessions::new(second))
+        .listen(path)
+        .await
+        .unwrap();
+
+    clock.advance(Duration::from_secs(3_600));
+    let ended = run(
+        &socket(folder.path(), "cluster.sock"),
+        &["end", "--all", "--yes"],
+    );
+    assert_ne!(ended.code, 0);
+    assert!(
+        ended.stderr.contains("clock has jumped"),
+        "{}",
+        ended.stderr
+    );
 }
 
 /// A store that does not respond.
