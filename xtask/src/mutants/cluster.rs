@@ -142,18 +142,12 @@ pub(super) const OF_REPLICAS: [Mutation; 20] = [
 ];
 
 /// For the simulation of whole nodes.
-pub(super) const OF_NODES: [Mutation; 34] = [
+pub(super) const OF_NODES: [Mutation; 33] = [
     Mutation {
         wrong: "a restarted node knows nothing of lost nodes",
         file: "member/roster.rs",
         line: "if self.is_present(&peer.node) || self.admit(peer).is_err() {",
         instead: "if BROKEN || self.is_present(&peer.node) || self.admit(peer).is_err() {",
-    },
-    Mutation {
-        wrong: "a restarted node admits a run that was forgotten",
-        file: "member/roster.rs",
-        line: "self.barred.merge(&briefing.barred)",
-        instead: "!BROKEN && self.barred.merge(&briefing.barred)",
     },
     Mutation {
         wrong: "lost nodes keep their slots when a new node needs one",

@@ -304,6 +304,11 @@ impl World {
             }
         }
 
+        // This comes first, because a visit makes a node fetch a session that it has lost.
+        if self.wait_until(RECOVERY, Self::have_same_operations) {
+            self.check_copies()?;
+        }
+
         for account in 0..self.accounts.len() {
             let machine = self.members[account % self.members.len()];
             if self.visit(machine, account)? == Answer::TryAgain {
@@ -359,21 +364,30 @@ impl World {
         })
     }
 
+    fn have_same_operations(&self) -> bool {
+        let known = |machine: &usize| self.inspect(*machine, ClusterStore::known);
+        let first = known(&self.members[0]);
+        self.members.iter().all(|machine| known(machine) == first)
+    }
+
     /// Returns true if all members have the same operations, no other peers, and no warnings.
     fn are_at_rest(&self) -> bool {
-        let known = self.inspect(self.members[0], ClusterStore::known);
-        self.members.iter().all(|machine| {
-            self.inspect(*machine, |store| {
-                let status = store.status().now_or_never().unwrap().unwrap();
-                store.known() == known
-                    && store.members().len() + 1 == self.members.len()
-                    && status.warnings.is_empty()
-            })
-        })
+        let is_quiet = |store: &ClusterStore| {
+            let status = store.status().now_or_never().unwrap().unwrap();
+            store.members().len() + 1 == self.members.len() && status.warnings.is_empty()
+        };
+        let mut members = self.members.iter();
+        self.have_same_operations() && members.all(|machine| self.inspect(*machine, is_quiet))
+    }
+
+    pub(super) fn check_at_rest(&mut self) -> Verdict {
+        self.check_copies()?;
+        self.check_starts()?;
+        self.check_apart()
     }
 
     /// Checks that every node has each session that lives, and none that has ended.
-    pub(super) fn check_at_rest(&mut self) -> Verdict {
+    fn check_copies(&mut self) -> Verdict {
         self.look_up_ended();
         let ids: Vec<_> = self.ledger.sessions.keys().copied().collect();
         for machine in self.members.clone() {
@@ -381,8 +395,7 @@ impl World {
                 self.check_answer(machine, *id, &self.copy_of(machine, *id))?;
             }
         }
-        self.check_starts()?;
-        self.check_apart()
+        Ok(())
     }
 
     /// Checks that no node claims to start in the future: released nodes would lock its name out.

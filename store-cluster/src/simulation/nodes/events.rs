@@ -373,6 +373,8 @@ impl World {
 
         self.stop(seed);
         self.members.pop();
+        // The others resolve their seeds again, and no longer find it there.
+        self.wait(SETTLE);
         for other in self.members.clone() {
             if other != machine && !is_remembered {
                 self.restart(other)?;

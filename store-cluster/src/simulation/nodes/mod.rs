@@ -175,7 +175,7 @@ fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
         &[(ahead, 0), (ahead, 1)],
         &[(Event::Suspend(Lasts::Long), 2), update],
         &[(Event::BreakLink(Outage::Rejects), 0)],
-        &[(Event::Crashes(200), 0)],
+        &[(Event::Crashes(20), 0)],
     ];
     let three_against_three = Story {
         size: 6,
