@@ -26,6 +26,8 @@ const LONG_LOST: u64 = 600;
 const OVERDUE: u64 = 1_800;
 /// The number of lost nodes that are dialled. The others have to call when they return.
 const MAX_DIALLED: usize = 8;
+/// The number of dropped nodes that are dialled. One link reunites the sides of a partition.
+const MAX_DROPPED_DIALLED: usize = 2;
 
 /// The latest run of each node, and its presence. Every method that changes the list returns the
 /// changes. There is no clock.
@@ -269,8 +271,12 @@ impl Roster {
     pub(crate) fn dialled(&self) -> impl Iterator<Item = &Peer> {
         let mut entries: Vec<_> = self.admitted().collect();
         entries.sort_by_key(|entry| entry.absence);
-        entries.truncate(entries.partition_point(|entry| entry.absence < LOST) + MAX_DIALLED);
-        entries.into_iter().map(|entry| &entry.peer)
+        let (mut present, mut dropped): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|entry| entry.is_present());
+
+        present.truncate(present.partition_point(|entry| entry.absence < LOST) + MAX_DIALLED);
+        dropped.truncate(MAX_DROPPED_DIALLED);
+        present.into_iter().chain(dropped).map(|entry| &entry.peer)
     }
 
     /// Returns the addresses of the nodes that are [dialled](Self::dialled).

@@ -191,12 +191,12 @@ impl World {
         let addresses = self.network.lock().dials / 10 / 4 / serving.len();
         let members = |machine: &usize| self.inspect(*machine, ClusterStore::members).len();
         let most = serving.iter().map(members).max().unwrap();
-        let slots = if self.forgets {
-            serving.len()
+        let (slots, dialled) = if self.forgets {
+            (serving.len(), 4)
         } else {
-            MAX_NODES
+            (MAX_NODES, 12)
         };
-        if addresses > 12 || most >= slots {
+        if addresses > dialled || most >= slots {
             return Err(format!("a node has {most} members, and dials {addresses}"));
         }
         Ok(())

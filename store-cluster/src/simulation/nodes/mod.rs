@@ -94,6 +94,7 @@ impl Story {
         if world.has_fault() {
             world.wait(TOMBSTONE - SETTLE);
             is_visible = world.check_visible();
+            world.visit_all()?;
         }
         world.heal()?;
         world.check_at_rest()?;

@@ -135,6 +135,16 @@ impl World {
         self.check_ends()
     }
 
+    /// Sends a user who is signed in to every node that serves.
+    pub(super) fn visit_all(&mut self) -> Verdict {
+        for machine in self.serving() {
+            if let Some(account) = self.oldest_user(machine) {
+                self.visit(machine, account)?;
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn sign_in(&mut self, machine: usize) {
         let subject = Subject::new(format!("user {}", self.rng.u64(..))).unwrap();
         let user = subject.clone();
