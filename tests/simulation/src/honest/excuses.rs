@@ -135,7 +135,9 @@ impl History<'_> {
         self.since(device, since).any(|lost| {
             let is_made_good = |later: &Trace| {
                 later.visit.action == lost.visit.action
-                    && (lost.began..=lost.ended).contains(&later.began)
+                    && lost.began < later.began
+                    && later.began <= lost.ended
+                    && lost.ended <= later.ended
                     && later.outcome == Outcome::Done
                     && later.has_new_credentials
                     && !later.met_outage
