@@ -112,8 +112,11 @@ impl Server for Shared {
             reservation => reservation?,
         };
 
+        let is_change = decision.before.is_some();
+        let run = |command: Command| self.client.run(command.with_is_change(is_change), deadline);
+
         if let Some(set) = self.plain_set(&decision, slot) {
-            match self.client.run(set, deadline).await {
+            match run(set).await {
                 Ok(Value::Okay) => return Ok(Committed::Done),
                 // The condition has failed, and `SET` does not say what it found.
                 Ok(Value::Nil) => return Ok(Committed::Missed(None)),
@@ -136,7 +139,7 @@ impl Server for Shared {
                 .unwrap_or_else(|| self.replacement(&decision, slot)),
         };
 
-        let mut reply = match self.client.run(command, deadline).await? {
+        let mut reply = match run(command).await? {
             Value::Okay => return Ok(Committed::Done),
             reply => ScriptReply::read(reply, true)?,
         };

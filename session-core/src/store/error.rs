@@ -27,7 +27,7 @@ pub struct StoreError {
 struct Details {
     server: Option<String>,
     source: Option<Arc<dyn Error + Send + Sync>>,
-    /// The result of an unreplicated change, once it was found on the primary.
+    /// The result of an unreplicated change.
     on_primary: Option<Record>,
 }
 
@@ -112,9 +112,9 @@ impl StoreError {
         self.is_contention
     }
 
-    /// Marks the error as one whose call the primary has executed, but too few replicas have
-    /// received. Its outcome is unknown, and unlike that of a lost reply, no read can settle it: a
-    /// fail-over may still undo the change.
+    /// Marks the error of a change that the primary has applied, but too few replicas have
+    /// received. Its outcome is unknown, because a fail-over may still undo it. The client of a
+    /// renewal gets the new secret, so never mark a change that the primary has refused.
     #[must_use]
     pub fn unreplicated(mut self) -> Self {
         self.is_unreplicated = true;

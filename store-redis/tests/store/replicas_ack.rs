@@ -4,12 +4,13 @@ use std::convert::Infallible;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome};
-use session_core::{SessionError, SessionHandle, Sessions, Timeouts};
-use test_servers::RedisServer;
+use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, Presented, Repeats};
+use session_core::{ManualClock, SessionError, SessionHandle, Sessions, Timeouts};
+use test_servers::{RedisServer, eventually};
+use test_support::sessions::write;
 use test_support::user::User;
 
-use crate::support::{builder, replica_of};
+use crate::support::{builder, connect, replica_of};
 
 struct Site {
     master: RedisServer,
@@ -41,6 +42,28 @@ impl Site {
             output = Box::pin(requests) => output,
             never = self.end_waits() => match never {},
         }
+    }
+
+    /// Renews Alice's cookie without the replica, and runs `meanwhile` during the wait for it.
+    async fn renew_during(&self, meanwhile: impl Future<Output = ()>) -> SessionHandle {
+        // This loads the script, or the first wait would be that of a `NOSCRIPT`.
+        let earlier = self.alice.session(&self.sessions);
+        earlier.insert("role", &"guest").await.unwrap();
+        earlier.save().await.unwrap();
+
+        let session = self.alice.session(&self.sessions);
+        assert_eq!(self.replica.ask(&["REPLICAOF", "NO", "ONE"]), "OK");
+        let interfere = async {
+            let waits = async || self.master.ask(&["CLIENT", "LIST"]).contains(" flags=b ");
+            eventually("the renewal waits for the replica", waits).await;
+            meanwhile.await;
+            self.end_waits().await
+        };
+        tokio::select! {
+            renewed = Box::pin(session.renew()) => assert_unreplicated(renewed),
+            never = Box::pin(interfere) => match never {},
+        }
+        session
     }
 
     async fn end_waits(&self) -> Infallible {
@@ -99,6 +122,77 @@ async fn a_renewal_is_an_error_whose_response_sets_the_new_cookie() {
 
         let session = site.next_request(session, HandlerOutcome::Failed).await;
         assert!(session.subject().await.unwrap().is_some());
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_renewal_sets_the_new_cookie_although_another_write_follows_it() {
+    let site = Site::start(an_hour()).await;
+    let id = site.alice.session(&site.sessions).id().await.unwrap();
+    let other = connect(&site.master.url()).await.unwrap();
+    let edit = async { assert!(write(&other, id.unwrap(), "cart", "1").await.unwrap()) };
+
+    let session = site.renew_during(edit).await;
+    let session = site.next_request(session, HandlerOutcome::Failed).await;
+    assert!(session.subject().await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn a_renewal_sets_the_new_cookie_although_reads_fail_after_it() {
+    let site = Site::start(an_hour()).await;
+    let permit = |rule| assert_eq!(site.master.ask(&["ACL", "SETUSER", "default", rule]), "OK");
+
+    let session = site.renew_during(async { permit("resetkeys") }).await;
+    permit("allkeys");
+    let session = site.next_request(session, HandlerOutcome::Failed).await;
+    assert!(session.subject().await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn a_renewal_that_the_master_has_not_applied_keeps_the_old_cookie() {
+    let site = Site::start(an_hour()).await;
+    let session = site.alice.session(&site.sessions);
+    let id = session.id().await.unwrap().unwrap();
+    let other = connect(&site.master.url()).await.unwrap();
+    assert!(write(&other, id, "cart", "1").await.unwrap());
+
+    site.without_replica(async {
+        assert_unreplicated(session.renew().await);
+        let commit = session.commit(HandlerOutcome::Failed).await;
+        assert!(!matches!(commit.cookie, CookieAction::Set { .. }));
+        assert!(site.alice.is_signed_in(&site.sessions).await.unwrap());
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_phone_that_repeats_its_refresh_token_after_the_window_stays_signed_in() {
+    let site = Site::start(an_hour()).await;
+    let id = site.alice.session(&site.sessions).id().await.unwrap();
+    let store = builder(&site.master).replicas_ack(1).connect().await;
+    let clock = ManualClock::at(site.sessions.now());
+    let sessions = Sessions::builder(store.unwrap())
+        .clock(clock.clone())
+        .build();
+    #[expect(clippy::disallowed_methods, reason = "it stands for a checked token")]
+    let request = || sessions.open(Presented::vouched(id.unwrap()));
+    let repeats = Repeats {
+        window: Duration::from_secs(30),
+        forgive: false,
+    };
+
+    site.without_replica(async {
+        let mut held = 0;
+        for _ in 0..6 {
+            match request().rotate(held, repeats).await {
+                Ok(next) => held = next,
+                failed => assert_unreplicated(failed),
+            }
+            clock.advance(Duration::from_secs(31));
+        }
+        assert!(held > 0);
+        assert!(request().subject().await.unwrap().is_some());
     })
     .await;
 }

@@ -77,12 +77,33 @@ pub(crate) async fn apply(
     seen: &Record,
 ) -> Result<ApplyOutcome, StoreError> {
     let attempts = Attempts::new(sessions.store().facts());
-    match sessions.store().apply(id, change, Some(seen)).await {
+    let result = match sessions.store().apply(id, change, Some(seen)).await {
         // Boxed, because it is rare, and would make the future of every change larger.
-        Err(last_error) if last_error.applied() == Applied::Unknown => {
-            Box::pin(settle(sessions, id, change, seen, attempts, last_error)).await
+        Err(error) if error.applied() == Applied::Unknown && !error.is_unreplicated() => {
+            Box::pin(settle(sessions, id, change, seen, attempts, error)).await
         }
         result => result,
+    };
+    result.map_err(|error| with_unreplicated_result(sessions, change, seen, error))
+}
+
+/// Adds the result of an unreplicated change to its error. It is computed, because a read could
+/// fail, or find a later change.
+fn with_unreplicated_result(
+    sessions: &Sessions,
+    change: &Change,
+    seen: &Record,
+    error: StoreError,
+) -> StoreError {
+    if !error.is_unreplicated() {
+        return error;
+    }
+
+    // `seen` may have been stale, so no store must take the result for the record that it has.
+    let change = change.clone().with_new_revision();
+    match seen.apply(&change, sessions.now(), &sessions.store().facts().bounds) {
+        Ok(record) => error.with_record_on_primary(record),
+        Err(_) => error,
     }
 }
 
@@ -149,9 +170,6 @@ async fn settle(
         let may_send = attempts.again();
         match attempts.call(sessions.load_unchecked(id)).await {
             Ok(LoadOutcome::Live(record)) if record.revision() == change.revision() => {
-                if last_error.is_unreplicated() {
-                    return Err(last_error.with_record_on_primary(record));
-                }
                 let previous = seen.clone();
                 return Ok(ApplyOutcome::Applied { previous, record });
             }
@@ -169,6 +187,7 @@ async fn settle(
             // Something was faster: an earlier attempt, or another change.
             Ok(ApplyOutcome::Conflict) => {}
             Ok(outcome) => return Ok(outcome),
+            Err(error) if error.is_unreplicated() => return Err(error),
             Err(error) => last_error = error.unknown(),
         }
     }

@@ -146,9 +146,15 @@ fn is_replicated(reply: Option<Value>, required: u32) -> bool {
 /// Turns each successful write into an error: the master has it, but a fail-over may lose it.
 fn mark_writes_in_doubt(operations: &[Operation], replies: &mut [Reply]) {
     for ((command, _), reply) in operations.iter().zip(replies) {
-        if command.writes() && matches!(reply, Ok(Ok(_))) {
+        if command.writes()
+            && let Ok(Ok(value)) = reply
+        {
             let error = unavailable("too few replicas have received the change");
-            *reply = Err(error.unreplicated());
+            *reply = Err(if command.is_applied_change(value) {
+                error.unreplicated()
+            } else {
+                error.unknown()
+            });
         }
     }
 }

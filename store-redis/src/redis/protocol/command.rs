@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use redis::{Arg, Cmd, Pipeline, ToRedisArgs};
+use redis::{Arg, Cmd, Pipeline, ToRedisArgs, Value};
 use session_core::store::Shard;
 
 use crate::redis::protocol::keys::slot_of_shard;
@@ -14,6 +14,8 @@ pub(crate) struct Command {
     script: Option<&'static Script>,
     slot: u16,
     writes: bool,
+    /// `true` if it commits a change of an existing session.
+    is_change: bool,
 }
 
 /// The form in which a command is sent.
@@ -40,6 +42,7 @@ impl Command {
             script: None,
             slot: slot_of_shard(shard),
             writes: true,
+            is_change: false,
         }
     }
 
@@ -53,6 +56,7 @@ impl Command {
             script: Some(script),
             slot,
             writes: true,
+            is_change: false,
         }
     }
 
@@ -66,6 +70,22 @@ impl Command {
     pub(crate) fn idempotent(mut self) -> Self {
         self.writes = false;
         self
+    }
+
+    /// Notes whether the command commits a change of an existing session.
+    pub(crate) fn with_is_change(mut self, is_change: bool) -> Self {
+        self.is_change = is_change;
+        self
+    }
+
+    /// Returns whether the command is a change, and the server has applied it. A script may put the
+    /// time before its `OK`.
+    pub(crate) fn is_applied_change(&self, reply: &Value) -> bool {
+        let verdict = match reply {
+            Value::Array(parts) => parts.get(1),
+            reply => Some(reply),
+        };
+        self.is_change && verdict == Some(&Value::Okay)
     }
 
     /// Returns whether the command changes sessions. It must not be executed twice then.
