@@ -120,11 +120,34 @@ async fn a_proxy_may_give_each_socket_another_node_id() {
     let proxy = proxy.await;
     let announce = ["CONFIG", "SET", "cluster-announce-port", &proxy.to_string()];
     assert_eq!(node.ask(&announce), "OK");
+    let announce = ["CONFIG", "SET", "cluster-announce-ip", "127.0.0.1"];
+    assert_eq!(node.ask(&announce), "OK");
 
-    let store = connect(&url_of("redis-cluster", &[proxy])).await.unwrap();
-    let id = visitor(&store).await;
-    assert_ne!(node.ask(&["CLIENT", "KILL", "TYPE", "normal"]), "0");
-    assert!(live(&store, id).await.is_some());
+    for host in ["127.0.0.1", "localhost"] {
+        let url = format!("redis-cluster://{host}:{proxy}");
+        let store = connect(&url).await.unwrap();
+        let id = visitor(&store).await;
+        assert_ne!(node.ask(&["CLIENT", "KILL", "TYPE", "normal"]), "0");
+        assert!(live(&store, id).await.is_some());
+        assert_eq!(store.status().await.unwrap().warnings, [""; 0]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_that_begins_to_refuse_the_list_of_its_nodes_stays_in_use() {
+    let mut cluster = steady_cluster();
+    // A store that starts checks this permission.
+    let store = connect(&cluster.url()).await.unwrap();
+    for master in cluster.masters() {
+        let refuse = ["ACL", "SETUSER", "default", "-cluster|nodes"];
+        assert_eq!(master.ask(&refuse), "OK");
+    }
+
+    for master in cluster.masters() {
+        let id = visitor_on(master, &store).await;
+        assert_ne!(master.ask(&["CLIENT", "KILL", "TYPE", "normal"]), "0");
+        assert!(live(&store, id).await.is_some());
+    }
     assert_eq!(store.status().await.unwrap().warnings, [""; 0]);
 }
 

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::RwLock;
 use session_core::StoreError;
@@ -160,12 +160,32 @@ impl Identity {
         }
 
         let connection = connector.connect(address).await?;
-        let view = View::of(&connection, self.seeds.contains(address));
-        let view = within(connector.timeout / 2, view).await?;
-        if !self.members.read().include(&view) {
+        let mut view = within(connector.timeout / 2, View::of(&connection, false)).await?;
+        // Only a node with unknown ids is worth the lookups.
+        if !self.includes(&view) {
+            view.is_seed = self.is_seed(address, connector).await;
+        }
+        if !self.includes(&view) {
             return Err(foreign());
         }
         Ok(connection)
+    }
+
+    fn includes(&self, view: &View) -> bool {
+        self.members.read().include(view)
+    }
+
+    /// Returns whether the URL has this address, possibly under another name.
+    async fn is_seed(&self, address: &Address, connector: &Connector) -> bool {
+        if self.seeds.contains(address) {
+            return true;
+        }
+
+        let seeds = join_all(self.seeds.iter().map(|seed| connector.resolve(seed)));
+        let (seeds, node) = join(seeds, connector.resolve(address)).await;
+        let node = node.unwrap_or_default();
+        let mut seeds = seeds.into_iter().flatten().flatten();
+        seeds.any(|seed| node.iter().any(|node| node.resolved == seed.resolved))
     }
 }
 

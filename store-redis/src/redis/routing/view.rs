@@ -23,7 +23,7 @@ pub(super) struct View {
     /// `false` if the node cannot reach a majority of the masters, and so may have been replaced.
     has_quorum: bool,
     /// `true` if the node was reached at an address of the URL.
-    is_seed: bool,
+    pub(super) is_seed: bool,
 }
 
 /// The masters and replicas of a cluster.
