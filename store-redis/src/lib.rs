@@ -98,11 +98,12 @@
 //!     +zadd +zrange +zrandmember +zrem +publish +subscribe +ping +info +scan +select
 //! ```
 //!
-//! On the sentinels, the store needs `+sentinel|get-master-addr-by-name`, and compares epochs if it
-//! has `+sentinel|master`. A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot
-//! +asking`, `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of
-//! them when it connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the
-//! user also has `+client|setinfo`. Application servers of earlier releases also need `+mget` and
+//! On the sentinels, the store needs `+sentinel|get-master-addr-by-name`. With `+sentinel|master`
+//! it compares epochs, and with `+sentinel|myid` it counts a sentinel with several IP addresses
+//! once. A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot +asking`,
+//! `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of them when it
+//! connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the user also has
+//! `+client|setinfo`. Application servers of earlier releases also need `+mget` and
 //! `+zscore`, and those of the first one `+rename`.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]

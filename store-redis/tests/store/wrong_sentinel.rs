@@ -1,13 +1,16 @@
 //! Sentinels that disagree, and the healthy deployments that resemble them.
 
+use std::future::ready;
 use std::time::Duration;
 
 use session_core::Sessions;
 use session_core::store::{ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore};
 use store_redis::RedisStore;
 use test_servers::{RedisSentinel, RedisServer, eventually, free_port, until};
+use test_support::relay::{self, Route};
 use test_support::sessions::{live, load_error, try_visitor, visitor};
-use test_support::time::{after_outage, skip};
+use test_support::time::{after_outage, in_time, skip};
+use tokio::net::TcpListener;
 
 use crate::support::{builder_at, connect, count, key, replica_of, rotations, start, url_of};
 
@@ -22,6 +25,14 @@ fn ports<const N: usize>(servers: &[RedisServer; N]) -> [u16; N] {
 /// Starts a sentinel for each of these ports of masters, with its epoch.
 fn sentinels<const N: usize>(views: [(u16, u64); N]) -> [RedisServer; N] {
     views.map(|(master, epoch)| RedisSentinel::partitioned(master, epoch))
+}
+
+/// Makes a sentinel forget its master and its epoch, and monitor this server.
+fn monitor(sentinel: &RedisServer, master: &RedisServer) {
+    assert_eq!(sentinel.ask(&["SENTINEL", "REMOVE", "main"]), "OK");
+    let port = master.port().to_string();
+    let monitor = ["SENTINEL", "MONITOR", "main", "127.0.0.1", &port, "2"];
+    assert_eq!(sentinel.ask(&monitor), "OK");
 }
 
 /// Asserts that a store finds the session, in whichever order its URL has the sentinels.
@@ -150,6 +161,48 @@ async fn a_failover_is_followed_if_the_acl_hides_epochs() {
 }
 
 #[tokio::test]
+async fn a_silent_address_delays_neither_the_queries_nor_a_new_connection() {
+    let (old, new) = (RedisServer::start(&[]), RedisServer::start(&[]));
+    let (right, dead) = ((old.port(), 0), free_port());
+    let sentinels = sentinels([right, right, (dead, 9)]);
+    let limit = Duration::from_secs(3600);
+    let builder = builder_at(&url(&ports(&sentinels))).time_limit(limit);
+    let store = builder.without_feed().connect().await.unwrap();
+
+    // So far the address has refused connections. Now a probe waits for its reply.
+    let silent = TcpListener::bind(("127.0.0.1", dead)).await.unwrap();
+    let _probe = in_time(silent.accept()).await.unwrap();
+    until_polled(&sentinels[0]).await;
+
+    // That probe times out. A store that waited for another one would outlast the test.
+    skip(limit / 4).await;
+    until_polled(&sentinels[0]).await;
+    for sentinel in &sentinels[..2] {
+        monitor(sentinel, &new);
+    }
+    in_time(until_written_to(&store, &new)).await;
+}
+
+#[tokio::test]
+async fn a_sentinel_with_several_names_or_addresses_has_one_vote() {
+    let (master, store) = start().await;
+    let id = visitor(&store).await;
+    let empty = RedisServer::start(&[]);
+    let right = (master.port(), 0);
+    let sentinels = sentinels([(empty.port(), 0), right, right]);
+    let [wrong, second, third] = ports(&sentinels);
+
+    let other_address = relay::start(move || ready(Route::to(wrong))).await;
+    assert_found(&[wrong, other_address, second, third], id).await;
+
+    let hide_id = ["ACL", "SETUSER", "default", "-sentinel|myid"];
+    assert_eq!(sentinels[0].ask(&hide_id), "OK");
+    let hosts = format!("127.0.0.1:{wrong},localhost:{wrong},localhost:{second},localhost:{third}");
+    let store = connect(&format!("redis-sentinel://{hosts}/main")).await;
+    assert!(live(&store.unwrap(), id).await.is_some());
+}
+
+#[tokio::test]
 async fn one_sentinel_of_three_is_enough_and_so_is_a_master_that_restarts_empty() {
     let mut master = RedisServer::start(&[]);
     let alive = RedisSentinel::single(&master);
@@ -171,11 +224,8 @@ async fn sentinels_that_were_all_replaced_begin_again_with_their_epochs() {
     let store = connect(&url(&ports(&sentinels))).await.unwrap();
     until_written_to(&store, &old).await;
 
-    let port = new.port().to_string();
     for sentinel in &sentinels[..2] {
-        assert_eq!(sentinel.ask(&["SENTINEL", "REMOVE", "main"]), "OK");
-        let monitor = ["SENTINEL", "MONITOR", "main", "127.0.0.1", &port, "2"];
-        assert_eq!(sentinel.ask(&monitor), "OK");
+        monitor(sentinel, &new);
         until_polled(sentinel).await;
     }
     sentinels[2].kill();

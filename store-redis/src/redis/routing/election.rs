@@ -15,7 +15,7 @@ pub(super) struct Report {
     /// Set for a while after the sentinel has changed its answer: the end of that while.
     pub(super) switched_until: Option<Deadline>,
     /// `true` if this answer was [outvoted](is_outvoted) at the last choice.
-    pub(super) is_outvoted: bool,
+    pub(super) was_outvoted: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub(super) fn choose(
 ) -> Choice {
     // A sentinel that was wrong does not become right when the others fail.
     if let Some(current) = current
-        && reports.iter().all(|report| report.is_outvoted)
+        && reports.iter().all(|report| report.was_outvoted)
     {
         match probed.get(current) {
             None => return Choice::Probe(current.clone()),
@@ -96,7 +96,7 @@ pub(super) fn is_outvoted(report: &Report, reports: &[Report], chosen: &Address)
     };
     match votes(chosen) {
         // Those who have outvoted it have failed since.
-        0 => report.is_outvoted,
+        0 => report.was_outvoted,
         winners => report.master != *chosen && votes(&report.master) <= winners,
     }
 }
@@ -159,7 +159,7 @@ mod tests {
             master: Address::new(&text[..1], 1),
             epoch: text[1..2].parse().ok(),
             switched_until: text.contains('!').then(|| Deadline::after(Duration::MAX)),
-            is_outvoted: text.contains('x'),
+            was_outvoted: text.contains('x'),
         }
     }
 

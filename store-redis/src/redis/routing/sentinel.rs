@@ -1,5 +1,6 @@
 //! One sentinel, and its last answer.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,8 +21,18 @@ pub(super) const PROPAGATION: Duration = Duration::from_secs(10);
 pub(super) struct Sentinel {
     pub(super) address: Address,
     state: Mutex<State>,
-    /// The master that it named, if it was outvoted at the last choice.
+    /// The reply to `SENTINEL MYID`, unless its ACL hides it.
+    id: Mutex<Option<String>>,
+    /// The master that it named, if it was outvoted at the last choice. Unlike a report, this
+    /// outlasts a failed query. It is the source of [`Report::was_outvoted`].
     outvoted: Mutex<Option<Address>>,
+}
+
+/// The holder of one vote. A sentinel may have several names, and several IP addresses.
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(super) enum Voter {
+    Id(String),
+    Address(Option<SocketAddr>),
 }
 
 #[derive(Clone, Debug)]
@@ -36,8 +47,14 @@ impl Sentinel {
         Self {
             address,
             state: Mutex::new(State::Unasked),
+            id: Mutex::default(),
             outvoted: Mutex::default(),
         }
+    }
+
+    pub(super) fn voter(&self) -> Voter {
+        let id = self.id.lock().clone();
+        id.map_or(Voter::Address(self.address.resolved), Voter::Id)
     }
 
     pub(super) fn was_asked(&self) -> bool {
@@ -53,7 +70,7 @@ impl Sentinel {
         let (_, report) = self.last()?;
         Some(Report {
             switched_until: report.switched_until.filter(|until| !until.has_passed()),
-            is_outvoted: self.outvoted.lock().as_ref() == Some(&report.master),
+            was_outvoted: self.outvoted.lock().as_ref() == Some(&report.master),
             ..report
         })
     }
@@ -69,7 +86,7 @@ impl Sentinel {
         let asking = async {
             let (connection, before) = match &last {
                 Some((open, report)) if open.is_open() => (Arc::clone(open), Some(report)),
-                _ => (Arc::new(connector.open(&self.address).await?), None),
+                _ => (Arc::new(self.connect(connector).await?), None),
             };
             let report = query_report(&connection, name, before).await?;
             Ok(State::Answered(connection, report))
@@ -87,6 +104,13 @@ impl Sentinel {
             Err(_) => *state = State::Failed,
         }
         answer.map(drop)
+    }
+
+    async fn connect(&self, connector: &Connector) -> Result<Connection, StoreError> {
+        let connection = connector.open(&self.address).await?;
+        let id = connection.query(redis::cmd("SENTINEL").arg("myid")).await;
+        *self.id.lock() = id.ok().and_then(|id| String::from_redis_value(id).ok());
+        Ok(connection)
     }
 
     fn last(&self) -> Option<(Arc<Connection>, Report)> {
@@ -120,7 +144,7 @@ async fn query_report(
         master,
         epoch,
         switched_until,
-        is_outvoted: false,
+        was_outvoted: false,
     })
 }
 

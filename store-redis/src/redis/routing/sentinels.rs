@@ -1,15 +1,17 @@
 //! The sentinels that monitor a master. All are asked, and `election` weighs their answers.
 
+use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{TryFutureExt as _, join_all};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
 use session_core::store::wait::Deadline;
 use session_core::{ErrorKind, StoreError};
+use tokio::sync::Notify;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::redis::address::Address;
@@ -26,6 +28,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The interval at which their host names are resolved in the background.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(2);
 
+/// The interval at which a silent address is probed again, in the background.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
 #[derive(Debug)]
 pub(crate) struct Sentinels {
     /// The addresses in the URL.
@@ -39,6 +44,9 @@ pub(crate) struct Sentinels {
     known: Mutex<Vec<Arc<Sentinel>>>,
     /// The time from which `known` is too old for a new connection.
     known_until: Mutex<Deadline>,
+    /// The addresses whose last probe has timed out, each with the time until which no election
+    /// waits for it.
+    silent: Mutex<HashMap<Address, Deadline>>,
     disagreement: Mutex<Option<Disagreement>>,
 }
 
@@ -64,6 +72,7 @@ impl Sentinels {
             to_masters,
             known: Mutex::default(),
             known_until: Mutex::new(Deadline::after(Duration::ZERO)),
+            silent: Mutex::default(),
             disagreement: Mutex::default(),
         }
     }
@@ -89,8 +98,12 @@ impl Sentinels {
     ///
     /// It also watches a connection that has timed out, because a late reply puts that back in use.
     pub(crate) async fn close_when_replaced(self: Arc<Self>, connection: Weak<Connection>) {
+        // These run side by side, so that no query times out while an election waits for a probe.
+        let election_due = Notify::new();
         tokio::select! {
-            () = self.poll(connection) => {}
+            () = self.keep_electing(connection, &election_due) => {}
+            never = self.keep_asking(&election_due) => match never {},
+            never = self.keep_probing() => match never {},
             never = self.keep_resolving() => match never {},
         }
     }
@@ -101,7 +114,7 @@ impl Sentinels {
     }
 
     /// Asks each sentinel on its own, so that a silent one delays no other's news.
-    async fn poll(&self, connection: Weak<Connection>) {
+    async fn keep_asking(&self, election_due: &Notify) -> Infallible {
         let mut ticks = interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut asking = FuturesUnordered::new();
@@ -121,7 +134,14 @@ impl Sentinels {
                     }
                 }
             }
+            election_due.notify_one();
+        }
+    }
 
+    /// Returns once the connection is gone, or was closed because another master is elected.
+    async fn keep_electing(&self, connection: Weak<Connection>, election_due: &Notify) {
+        loop {
+            election_due.notified().await;
             let Some(connection) = connection.upgrade() else {
                 return;
             };
@@ -148,25 +168,34 @@ impl Sentinels {
         let known = self.known();
         let mut asking: FuturesUnordered<_> = known
             .iter()
-            .map(|sentinel| sentinel.ask(&self.name, &self.connector))
+            .map(|sentinel| {
+                let answer = sentinel.ask(&self.name, &self.connector);
+                answer.map_ok(|()| sentinel.voter())
+            })
             .collect();
 
-        let mut answers = 0;
+        let mut answered = HashSet::new();
         let mut failure = unavailable("no sentinel is known");
         while let Some(answer) = asking.next().await {
             match answer {
-                Ok(()) => answers += 1,
+                Ok(voter) => answered.extend([voter]),
                 // A refused login says more than another sentinel that is down.
                 Err(_) if failure.kind() == ErrorKind::Config => {}
                 Err(error) => failure = error,
             }
 
             let alive = known.iter().filter(|sentinel| !sentinel.has_failed());
-            if 2 * answers > alive.count() && known.iter().all(|sentinel| sentinel.was_asked()) {
+            let alive: HashSet<_> = alive.map(|sentinel| sentinel.voter()).collect();
+            if 2 * answered.len() > alive.len() && known.iter().all(|sentinel| sentinel.was_asked())
+            {
                 break;
             }
         }
-        if answers == 0 { Err(failure) } else { Ok(()) }
+        if answered.is_empty() {
+            Err(failure)
+        } else {
+            Ok(())
+        }
     }
 
     /// Chooses the master by the last answers. `None` if there are none.
@@ -183,35 +212,68 @@ impl Sentinels {
             return None;
         }
 
-        let mut probed = HashMap::new();
+        let votes = one_for_each_voter(&sentinels, &reports);
+        let mut probed: HashMap<_, _> = self
+            .silent()
+            .into_iter()
+            .map(|address| (address, false))
+            .collect();
         if let Some(open) = last.filter(|connection| connection.is_open()) {
             probed.insert(open.address().clone(), true);
         }
         let master = loop {
-            match choose(&reports, last.map(Connection::address), &probed) {
+            match choose(&votes, last.map(Connection::address), &probed) {
                 Choice::Master(master) => break master,
                 Choice::Undecided => return Some(Err(unavailable(disagreement?))),
                 Choice::Probe(address) => {
-                    let is_master = self.is_master(&address).await;
+                    let is_master = self.probe(&address).await;
                     probed.insert(address, is_master);
                 }
             }
         };
 
         for (sentinel, report) in sentinels.iter().zip(&reports) {
-            sentinel.set_outvoted(report, is_outvoted(report, &reports, &master));
+            sentinel.set_outvoted(report, is_outvoted(report, &votes, &master));
         }
         Some(Ok(master))
     }
 
-    async fn is_master(&self, address: &Address) -> bool {
+    /// Returns whether an address answers as a master, and notes whether it is silent.
+    async fn probe(&self, address: &Address) -> bool {
         let probe = async {
             let server = self.to_masters.open(address).await.ok()?;
             let info = server.info(Some("replication")).await.ok()?;
             ServerInfo::new(&info).check_role().ok()
         };
         let deadline = Deadline::after(self.connector.timeout);
-        deadline.within(probe).await.flatten().is_some()
+        let answer = deadline.within(probe).await;
+
+        let mut silent = self.silent.lock();
+        if answer.is_some() {
+            silent.remove(address);
+        } else {
+            // Long enough for the next probe in the background to end.
+            let until = Deadline::after(2 * PROBE_INTERVAL + self.connector.timeout);
+            silent.insert(address.clone(), until);
+        }
+        answer.flatten().is_some()
+    }
+
+    /// Probes the silent addresses for as long as a sentinel names them.
+    async fn keep_probing(&self) -> Infallible {
+        loop {
+            sleep(PROBE_INTERVAL).await;
+            let reports = Vec::from_iter(self.known().iter().filter_map(|known| known.report()));
+            let mut silent = self.silent();
+            silent.retain(|address| reports.iter().any(|report| report.master == *address));
+            join_all(silent.iter().map(|address| self.probe(address))).await;
+        }
+    }
+
+    fn silent(&self) -> Vec<Address> {
+        let mut silent = self.silent.lock();
+        silent.retain(|_, until| !until.has_passed());
+        silent.keys().cloned().collect()
     }
 
     /// Logs a disagreement once, when it has lasted.
@@ -274,10 +336,20 @@ impl Sentinels {
     }
 }
 
+/// Keeps only the newest report of a sentinel that was asked at several addresses.
+fn one_for_each_voter(sentinels: &[Arc<Sentinel>], reports: &[Report]) -> Vec<Report> {
+    let mut votes = Vec::from_iter(sentinels.iter().zip(reports));
+    votes.sort_by_key(|(_, report)| Reverse((report.epoch, report.switched_until)));
+
+    let mut voters = HashSet::new();
+    votes.retain(|(sentinel, _)| voters.insert(sentinel.voter()));
+    Vec::from_iter(votes.into_iter().map(|(_, report)| report.clone()))
+}
+
 /// Lists who names which master, unless all name the same one, and none was outvoted.
 fn describe_disagreement(sentinels: &[Arc<Sentinel>], reports: &[Report]) -> Option<String> {
     let first = reports.first()?;
-    let agrees = |report: &Report| report.master == first.master && !report.is_outvoted;
+    let agrees = |report: &Report| report.master == first.master && !report.was_outvoted;
     if reports.iter().all(agrees) {
         return None;
     }
