@@ -246,17 +246,18 @@ impl Sentinels {
             ServerInfo::new(&info).check_role().ok()
         };
         let deadline = Deadline::after(self.connector.timeout);
-        let answer = deadline.within(probe).await;
+        let is_master = deadline.within(probe).await.flatten().is_some();
 
+        // The connector has a timeout of the same length, and reports it as one more error.
         let mut silent = self.silent.lock();
-        if answer.is_some() {
-            silent.remove(address);
-        } else {
+        if !is_master && deadline.has_passed() {
             // Long enough for the next probe in the background to end.
             let until = Deadline::after(2 * PROBE_INTERVAL + self.connector.timeout);
             silent.insert(address.clone(), until);
+        } else {
+            silent.remove(address);
         }
-        answer.flatten().is_some()
+        is_master
     }
 
     /// Probes the silent addresses for as long as a sentinel names them.
