@@ -67,7 +67,9 @@ pub(super) fn choose(
 
         // Such an address is known to have the sessions. While it is down, another master would
         // sign everybody out, and confirm sign-outs that end nothing.
-        let is_established = Some(rank.votes) == most_votes && (rank.epoch > 0 || rank.is_current);
+        let is_established = Some(rank.votes) == most_votes
+            && (rank.epoch > 0 || rank.is_current)
+            && !has_only_outvoted_votes(reports, address);
         if !is_established && rank.votes < reports.len() {
             match probed.get(address) {
                 None => return Choice::Probe(address.clone()),
@@ -101,6 +103,12 @@ pub(super) fn is_outvoted(report: &Report, reports: &[Report], chosen: &Address)
     }
 }
 
+/// An address that has lost does not become established when the majority splits or shrinks.
+fn has_only_outvoted_votes(reports: &[Report], address: &Address) -> bool {
+    let mut votes = reports.iter().filter(|report| report.master == *address);
+    votes.all(|report| report.was_outvoted)
+}
+
 /// The addresses that the sentinels name, the best first.
 fn ranking<'a>(reports: &'a [Report], current: Option<&Address>) -> Vec<(Rank, &'a Address)> {
     let has_epochs = reports.iter().all(|report| report.epoch.is_some());
@@ -130,7 +138,7 @@ mod tests {
 
     /// A report is a master's letter, its epoch or `?`, and then `!` if the sentinel has just
     /// switched, or `x` if it was outvoted.
-    const CASES: [(&str, &str, &str, &str, &str); 20] = [
+    const CASES: [(&str, &str, &str, &str, &str); 22] = [
         // situation, reports, current master, masters that answer, choice
         ("all agree", "a0 a0 a0", "", "", "a"),
         ("a single sentinel", "b0", "a", "ab", "b"),
@@ -142,6 +150,8 @@ mod tests {
         ("one is partitioned", "a0 b1 b1", "a", "ab", "b"),
         ("a fail-over begins", "a3 a3 b4", "a", "ab", "b"),
         ("one is left from before", "b9 a0 a0", "", "a", "a"),
+        ("and one of the others fails", "b9x a0", "a", "a", "a"),
+        ("and the others switch", "b9x a0 c0", "a", "ac", "a"),
         ("the master restarts", "a0 a0 b0", "a", "b", "a"),
         ("the elected master is down", "a1 b0", "", "b", "a"),
         ("a tie", "a0 b0", "", "ab", ""),
