@@ -65,7 +65,7 @@ impl Replica {
             if changed.entries.len() > MAX_REMOVED + self.options.bounds.entries {
                 return Err(ReplicaError::Full);
             }
-            self.ensure_capacity(now, &changed, &[id])?;
+            self.ensure_capacity(now, &changed, &[id], effects)?;
         }
 
         let (seq, _) = self.commit(now, vec![Item::live(id, part)], effects);

@@ -66,7 +66,7 @@ impl Replica {
 
         let stamp = self.clock.stamp(now.wall);
         let live = Live::new(&new.begin(None, now.wall), stamp, Revokes::default());
-        self.ensure_capacity(now, &live, &[])?;
+        self.ensure_capacity(now, &live, &[], effects)?;
 
         let (seq, _) = self.commit(now, vec![Item::live(id, live)], effects);
         let record = self.committed(id)?;

@@ -47,16 +47,7 @@ impl Replica {
         self.timers.gc_position = last.filter(|_| count == STEP);
 
         for id in garbage {
-            match self.table.get(id) {
-                // A copy that has missed the earlier deadline would bring the session back.
-                Some(Row::Live(packed))
-                    if has_expired_early(packed, wall) && wall < packed.until() =>
-                {
-                    let end = State::Dead(Dead::until(packed.until()));
-                    self.merge(now, None, Item::Session(id, end), effects);
-                }
-                _ => self.remove(id),
-            }
+            self.discard(now, id, effects);
         }
         for (id, tombstone) in stripped {
             self.table.put(id, Row::Dead(tombstone));
@@ -84,6 +75,20 @@ impl Replica {
         }
     }
 
+    /// Removes a row that is over at `now`, which must be a safe time. A session whose deadline was
+    /// brought forward leaves a tombstone: a copy that has missed that would bring it back.
+    fn discard(&mut self, now: Now, id: SessionId, effects: &mut Effects) {
+        match self.table.get(id) {
+            Some(Row::Live(packed))
+                if has_expired_early(packed, now.wall) && now.wall < packed.until() =>
+            {
+                let end = State::Dead(Dead::until(packed.until()));
+                self.merge(now, None, Item::Session(id, end), effects);
+            }
+            _ => self.remove(id),
+        }
+    }
+
     pub(super) fn remove(&mut self, id: SessionId) {
         self.touched.remove(&id);
         self.table.remove(id);
@@ -96,6 +101,7 @@ impl Replica {
         now: Now,
         live: &Live,
         leaving: &[SessionId],
+        effects: &mut Effects,
     ) -> Result<(), ReplicaError> {
         if self.has_capacity(live, leaving, &[]) {
             return Ok(());
@@ -104,7 +110,8 @@ impl Replica {
         // The search reads the whole table, so skip it if nothing can have expired.
         let safe_time = self.safe_time(now);
         if self.timers.first_expiry <= safe_time {
-            self.remove_expired(safe_time, leaving);
+            let wall = safe_time;
+            self.remove_expired(Now { wall, ..now }, leaving, effects);
         }
 
         // Sessions that a jump of the clock has made expire are kept for the few seconds until the
@@ -130,9 +137,9 @@ impl Replica {
     }
 
     /// Removes all expired sessions but those in `except`, and notes when the next one expires.
-    fn remove_expired(&mut self, at: Timestamp, except: &[SessionId]) {
-        for id in self.expired(at, except) {
-            self.remove(id);
+    fn remove_expired(&mut self, now: Now, except: &[SessionId], effects: &mut Effects) {
+        for id in self.expired(now.wall, except) {
+            self.discard(now, id, effects);
         }
 
         self.timers.first_expiry = self

@@ -40,9 +40,6 @@ struct Log {
     entries: VecDeque<(u64, Key)>,
 }
 
-/// The number of changes for which a log keeps room, even if it is empty.
-const MAX_IDLE: usize = 64;
-
 impl Logs {
     /// Records a change. Operation numbers must not decrease.
     pub(crate) fn record(&mut self, origin: Incarnation, seq: u64, key: Key) {
@@ -62,9 +59,10 @@ impl Logs {
             self.len -= 1;
         }
 
-        // Free memory once less than about a quarter is in use, but leave room to grow.
+        // Free memory once less than a quarter is in use, but leave room to grow. An empty log
+        // keeps none: there is one for each run that has ever written.
         let len = log.entries.len();
-        if log.entries.capacity() > MAX_IDLE + 4 * len {
+        if log.entries.capacity() > 4 * len {
             log.entries.shrink_to(2 * len);
         }
     }

@@ -153,7 +153,7 @@ impl Replica {
         }
     }
 
-    /// Notes when an ended session was created, unless that is known.
+    /// Notes when an ended session was created, unless a later time is known. 0 is an unknown time.
     fn date_tombstone(&mut self, id: SessionId, created: u32) {
         if let Some(Row::Dead(known)) = self.table.get(id)
             && known.created < created

@@ -100,8 +100,11 @@ pub(crate) struct Replica {
     pub(crate) members: BTreeMap<Incarnation, Member>,
     /// The incarnations that can never return.
     pub(crate) gone: BTreeSet<Incarnation>,
-    /// True if this node has dropped its last member, and has had no link since.
+    /// True if this node has dropped its last member, until it has a link again, or all of
+    /// `dropped_alone` are gone.
     pub(crate) is_stranded: bool,
+    /// The members that this node has dropped since its last link closed.
+    pub(crate) dropped_alone: BTreeSet<Incarnation>,
     /// The number of the last frame written for any peer. A dropped peer may remember its own.
     pub(crate) frames_sent: u64,
     pub(crate) horizon: Horizon,
@@ -147,6 +150,7 @@ impl Replica {
             members: BTreeMap::new(),
             gone: BTreeSet::new(),
             is_stranded: false,
+            dropped_alone: BTreeSet::new(),
             frames_sent: 0,
             horizon: Horizon::default(),
             own_reports: Reports::default(),
@@ -206,6 +210,7 @@ impl Replica {
         }
 
         self.is_stranded = false;
+        self.dropped_alone.clear();
         let member = self.members.entry(peer).or_default();
         member.presence = Presence::Up;
         member.link = Some(Link::new(protocol));
@@ -243,11 +248,16 @@ impl Replica {
             Presence::Dropped => {
                 self.members.remove(&peer);
                 self.is_stranded = self.members.is_empty();
+                if self.links().next().is_none() {
+                    self.dropped_alone.insert(peer);
+                }
             }
             Presence::Gone => {
                 self.unlinked(peer, effects);
                 self.members.remove(&peer);
                 self.gone.insert(peer);
+                self.dropped_alone.remove(&peer);
+                self.is_stranded &= !self.dropped_alone.is_empty();
             }
         }
     }

@@ -67,7 +67,7 @@ impl Replica {
         if let Some(limit) = limit {
             live.set_limit(limit);
         }
-        self.ensure_capacity(now, &live, &ended)?;
+        self.ensure_capacity(now, &live, &ended, effects)?;
         // The ends are added after the capacity check. Otherwise their bytes could keep a session
         // from fitting into the space of the one that it evicts.
         if limit.is_some() {
