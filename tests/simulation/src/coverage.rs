@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::moves::name;
-use crate::story::Story;
+use crate::story::{Playable, Story};
 use crate::world::LAYERS;
 
 /// A move that applied, and the [`LAYERS`] of the server that it reached.
@@ -48,10 +47,9 @@ impl Coverage {
     }
 
     /// Returns whether a story would add a pair if all its moves applied.
-    pub(crate) fn may_gain_from(&self, story: &Story) -> bool {
+    pub(crate) fn may_gain_from<S: Playable>(&self, story: &Story<S>) -> bool {
         let mut earlier = BTreeSet::new();
-        for step in &story.steps {
-            let name = name(&step.action);
+        for name in story.steps.iter().filter_map(S::name) {
             let kind = self.names.iter().position(|known| *known == name).unwrap();
             if earlier
                 .iter()

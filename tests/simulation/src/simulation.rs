@@ -21,8 +21,6 @@ use std::time::Duration;
 use std::{env, fs};
 
 use crate::coverage::Coverage;
-use crate::generate::generate;
-use crate::play::play;
 use crate::search::{Findings, search};
 use crate::story::{Playable, Step, Story};
 use crate::world::Backend;
@@ -36,6 +34,8 @@ const SQLITE_SEEDS: Range<u64> = 1_200..1_225;
 const QUICK_SEEDS: Range<u64> = 0..100;
 /// The stores of the honest stories, each with its first seed.
 const HONEST_SEEDS: [(&str, u64); 2] = [("memory", 0), ("keyed-memory", 10_000)];
+/// Honest stories are short, so some pairs of moves take many seeds.
+const SPARE_HONEST_SEEDS: Range<u64> = 20_000..200_000;
 
 #[test]
 fn random_stories_keep_the_promises() {
@@ -45,7 +45,7 @@ fn random_stories_keep_the_promises() {
     if is_above_quick_tier() {
         let mut findings = search::<Step>("memory", MEMORY_SEEDS, Duration::MAX);
         findings.assert_none();
-        play_missing_pairs(&mut findings.coverage);
+        play_missing_pairs::<Step>("memory", SPARE_SEEDS, &mut findings.coverage);
         findings.coverage.assert_complete();
     } else {
         search::<Step>("memory", QUICK_SEEDS, Duration::MAX).assert_none();
@@ -67,9 +67,10 @@ fn honest_stories_sign_nobody_out() {
     let is_complete = is_above_quick_tier();
     for (store, first) in HONEST_SEEDS {
         let count = if is_complete { 1_000 } else { 100 };
-        let findings = search::<honest::Step>(store, first..first + count, Duration::MAX);
+        let mut findings = search::<honest::Step>(store, first..first + count, Duration::MAX);
         findings.assert_none();
         if is_complete {
+            play_missing_pairs::<honest::Step>(store, SPARE_HONEST_SEEDS, &mut findings.coverage);
             findings.coverage.assert_complete();
         }
     }
@@ -100,16 +101,16 @@ fn replay<S: Playable>(path: &str, store: &str) {
     assert!(failures.is_empty(), "{failures}");
 }
 
-fn play_missing_pairs(coverage: &mut Coverage) {
-    let backend = Backend::open("memory");
-    for seed in SPARE_SEEDS {
+fn play_missing_pairs<S: Playable>(store: &str, seeds: Range<u64>, coverage: &mut Coverage) {
+    let backend = Backend::open(store);
+    for seed in seeds {
         if coverage.has_all_pairs() {
             return;
         }
 
-        let story = generate(seed);
+        let story = S::generate(seed);
         if coverage.may_gain_from(&story) {
-            let report = play(&story, &backend);
+            let report = S::play(&story, &backend);
             assert!(report.failure.is_none(), "seed {seed}\n{report}");
             coverage.add(&report.played);
         }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::coverage::Played;
 use crate::generate::{generate, move_names};
 use crate::model::Failure;
-use crate::moves::Move;
+use crate::moves::{Move, name};
 use crate::play::play;
 use crate::setup::Setup;
 use crate::world::Backend;
@@ -24,6 +24,9 @@ pub(crate) struct Story<S = Step> {
 pub(crate) trait Playable: Clone + PartialEq + Serialize + DeserializeOwned {
     /// The names of all moves, as a [`Report`] lists them.
     fn names() -> Vec<String>;
+
+    /// The name of this step's move, if it makes one.
+    fn name(&self) -> Option<String>;
 
     fn generate(seed: u64) -> Story<Self>;
 
@@ -72,6 +75,10 @@ impl Step {
 impl Playable for Step {
     fn names() -> Vec<String> {
         move_names()
+    }
+
+    fn name(&self) -> Option<String> {
+        Some(name(&self.action))
     }
 
     fn generate(seed: u64) -> Story {

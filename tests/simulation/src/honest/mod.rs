@@ -209,6 +209,10 @@ impl Playable for Step {
         Action::ALL.iter().map(|action| name(action)).collect()
     }
 
+    fn name(&self) -> Option<String> {
+        self.visit().map(|visit| name(&visit.action))
+    }
+
     fn generate(seed: u64) -> Story<Self> {
         generate::generate(seed)
     }
