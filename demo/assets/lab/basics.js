@@ -92,7 +92,7 @@ async function forget(stage) {
   const server = capital(serverOf(visits[0]));
   if (visits[0].user) return [`${server} knows you.`];
   return [
-    `${server} accepted your password, and one request later you are a stranger.`,
+    `${server} accepted your password, and one request later you are anonymous.`,
     "Nothing ties the two requests together. You would have to send your password with every click.",
   ];
 }
@@ -149,7 +149,7 @@ function dissect(line, column, header) {
 
 /** @returns {Promise<Result>} */
 async function compareCookies() {
-  // As a stranger, so that the reader's browser keeps no cookie of the lab for a month.
+  // Anonymously, so that the reader's browser keeps no cookie of the lab for a month.
   const header = async (remember) =>
     (await signIn("isolated", { as: "stranger", json: { ...ALICE, remember } })).setCookie;
   dissect($("#plain-cookie"), 1, await header(false));

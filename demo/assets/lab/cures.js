@@ -72,7 +72,7 @@ function summary(visits) {
     return names.length > 0 ? [`With ${list(names)}, ${outcome}.`] : [];
   };
   return [
-    ...sentence("you are a stranger", (visit) => isAnswered(visit) && !visit.user),
+    ...sentence("you are anonymous", (visit) => isAnswered(visit) && !visit.user),
     ...sentence("you get an error", (visit) => !isAnswered(visit)),
     ...sentence("you are known", (visit) => visit.user),
   ].join(" ");

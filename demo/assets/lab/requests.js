@@ -137,7 +137,7 @@ export function verdict(exchange) {
   if (!isAnswered(exchange)) return [exchange.server ? "an error" : "no answer", "none"];
   if (exchange.status >= 400) return [`${exchange.status} refused`, "no"];
   if (exchange.body.access_token) return ["a new pair", "yes"];
-  return exchange.user ? [exchange.user, "yes"] : ["a stranger", "no"];
+  return exchange.user ? [exchange.user, "yes"] : ["anonymous", "no"];
 }
 
 /** The table of a step that lists its requests, the newest last. */

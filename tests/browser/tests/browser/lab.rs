@@ -164,8 +164,8 @@ async fn the_tour_shows_what_the_servers_say() {
 }
 
 async fn http_forgets_and_a_session_remembers(tab: &Tab) {
-    press(tab, "#ask-twice", "you are a stranger").await;
-    let responses = ["Server A says: alice", "Server A says: a stranger"];
+    press(tab, "#ask-twice", "you are anonymous").await;
+    let responses = ["Server A says: alice", "Server A says: anonymous"];
     lists(tab, ".transcript b:has(.pill)", &responses).await;
     finish(tab, 1).await;
 
@@ -217,7 +217,7 @@ async fn the_cures_work_and_have_a_price(tab: &Tab, lab: &Lab, chromium: &Chromi
     finish(tab, 5).await;
 
     let stranger =
-        "With sticky sessions, you are a stranger. With clustering and storage, you are known.";
+        "With sticky sessions, you are anonymous. With clustering and storage, you are known.";
     press(tab, "#kill-yours", stranger).await;
     signed_in(tab, [20, 30, 30]).await;
     dots(tab, ".lost", [11, 0, 0]).await;
@@ -434,7 +434,7 @@ async fn impatient_clicks_are_dropped_and_the_keyboard_is_enough() {
     tab.press_key("Enter").await;
     focus("#ask-twice").await;
     tab.press_key("Enter").await;
-    assert!(fact(&tab).await.contains("you are a stranger"));
+    assert!(fact(&tab).await.contains("you are anonymous"));
     assert!(tab.holds("packets.length === 0").await, "reduced motion");
 
     tab.prefers("prefers-reduced-motion", "no-preference").await;
@@ -463,17 +463,17 @@ mod timing {
         for (experiment, you, visitors) in [
             (
                 "kill-yours",
-                "With sticky sessions, you are a stranger.",
+                "With sticky sessions, you are anonymous.",
                 [20, 30, 30],
             ),
             (
                 "restart",
-                "With sticky sessions, you are a stranger.",
+                "With sticky sessions, you are anonymous.",
                 [0, 30, 30],
             ),
             (
                 "kill-all",
-                "With sticky sessions and clustering, you are a stranger.",
+                "With sticky sessions and clustering, you are anonymous.",
                 [0, 0, 30],
             ),
             (

@@ -50,7 +50,7 @@ pub(crate) enum Symptom {
 #[derive(Clone, Debug)]
 pub(crate) struct Outages {
     clock: SimulatedClock,
-    /// What is left of the last outage, and the time of its end.
+    /// The last outage with its remaining good calls, and the time of its end.
     last: Arc<Mutex<Option<(Outage, Duration)>>>,
 }
 
