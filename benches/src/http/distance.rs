@@ -12,7 +12,7 @@ use super::browser::Browser;
 use super::client::{Client as _, Http1};
 use super::delay::delayed;
 use super::network::serve;
-use super::{HTTP, HttpLength, Site, SiteSetup};
+use super::{HTTP, HttpLength, Site, SiteSetup, Tier, quiet};
 use crate::statistics::{median, shown, turns};
 use crate::stopwatch::Stopwatch;
 use crate::subject::Role;
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_secs(61);
 const REFERENCE: &str = "tower-sessions";
 
 /// The columns of the tables.
-const PAGES: [&str; 13] = [
+const PAGES: [&str; 16] = [
     "read",
     "read after a pause",
     "first write",
@@ -42,6 +42,9 @@ const PAGES: [&str; 13] = [
     "sign-out",
     "sign out others",
     "token refresh",
+    quiet::READ,
+    quiet::WRITE,
+    quiet::LATE_READ,
 ];
 
 /// The way in which a browser's requests are spread.
@@ -54,7 +57,7 @@ pub(super) enum Routing {
 }
 
 /// The seconds of each page, in every round.
-type Times = BTreeMap<&'static str, Vec<f64>>;
+pub(super) type Times = BTreeMap<&'static str, Vec<f64>>;
 
 /// Returns three tables: the round trips of each page, and its speed at each distance as a ratio.
 pub(super) async fn measure(
@@ -168,11 +171,22 @@ async fn compare(
             page.or_default().push(seconds);
         }
     }
+
+    let (sites, of_sites): (Vec<_>, Vec<_>) = cases
+        .iter()
+        .zip(&mut times)
+        .filter(|((site, routing), _)| site.tier != Tier::Memory && *routing == Routing::OneServer)
+        .map(|((site, _), times)| (*site, times))
+        .unzip();
+    let when_quiet = quiet::compare(&sites, &setup, length, seed).await;
+    for (times, when_quiet) in of_sites.into_iter().zip(when_quiet) {
+        times.extend(when_quiet);
+    }
     times
 }
 
 /// Browsers that have begun a session, and read a page.
-async fn readers(site: &Site, server: SocketAddr, count: usize) -> Vec<Browser> {
+pub(super) async fn readers(site: &Site, server: SocketAddr, count: usize) -> Vec<Browser> {
     let start = if site.has_users {
         "/user/start"
     } else {

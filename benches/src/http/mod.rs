@@ -14,6 +14,7 @@ pub(crate) mod instructions;
 mod load;
 mod minimal;
 mod network;
+mod quiet;
 mod raw_redis;
 mod table;
 mod user;
