@@ -1,6 +1,5 @@
 //! The properties of a layer, which follow those of the stores behind it.
 
-use std::ptr;
 use std::sync::OnceLock;
 
 use session_core::store::{SessionStore, StoreFacts};
@@ -11,7 +10,7 @@ use session_core::store::{SessionStore, StoreFacts};
 pub(crate) struct Derived<T> {
     value: T,
     /// The properties that it was derived from; `None` if they are final.
-    origins: Option<Vec<FactsId>>,
+    origins: Option<Vec<StoreFacts>>,
     next: OnceLock<Box<Self>>,
 }
 
@@ -21,7 +20,7 @@ impl<T> Derived<T> {
         let may_change = stores.iter().any(|facts| facts.is_provisional);
         Self {
             value,
-            origins: may_change.then(|| stores.iter().copied().map(FactsId::of).collect()),
+            origins: may_change.then(|| stores.iter().copied().cloned().collect()),
             next: OnceLock::new(),
         }
     }
@@ -56,8 +55,7 @@ impl<T> Derived<T> {
             return false;
         };
 
-        let now = stores().into_iter().map(FactsId::of);
-        self.next.get().is_some() || !now.eq(origins.iter().copied())
+        self.next.get().is_some() || stores().into_iter().ne(origins)
     }
 
     /// As [`current`](Self::current), for a layer in front of one store. `derive` gets the first
@@ -69,18 +67,5 @@ impl<T> Derived<T> {
     ) -> &T {
         // If the store opens between the two readings, the value is only derived once more.
         self.current(|| [store.facts()], |_| derive(&self.value, store.facts()))
-    }
-}
-
-/// The identity of a store's properties, which have no `PartialEq` because they hold a clock.
-///
-/// A store lends them for as long as it lives, so it can neither change nor free them. To have
-/// other properties, it must return a reference to another place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct FactsId(usize);
-
-impl FactsId {
-    fn of(facts: &StoreFacts) -> Self {
-        Self(ptr::from_ref(facts).addr())
     }
 }

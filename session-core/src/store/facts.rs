@@ -118,6 +118,41 @@ impl StoreFacts {
     }
 }
 
+/// Clocks and flags are equal if they are shared.
+impl PartialEq for StoreFacts {
+    fn eq(&self, other: &Self) -> bool {
+        // Without `..`, so that a new property cannot be missed.
+        let Self {
+            name,
+            consistency,
+            clock,
+            sharding,
+            bounds,
+            ticket_life,
+            copies,
+            time_limit,
+            is_provisional,
+            began_unkeyed,
+            has_unkeyed_aliases,
+            has_hidden_users,
+        } = self;
+        let shared = |flag: &Option<Arc<AtomicBool>>| flag.as_ref().map(Arc::as_ptr);
+
+        *name == other.name
+            && *consistency == other.consistency
+            && clock.is_same(&other.clock)
+            && *sharding == other.sharding
+            && *bounds == other.bounds
+            && *ticket_life == other.ticket_life
+            && *copies == other.copies
+            && *time_limit == other.time_limit
+            && *is_provisional == other.is_provisional
+            && *began_unkeyed == other.began_unkeyed
+            && shared(has_unkeyed_aliases) == shared(&other.has_unkeyed_aliases)
+            && shared(has_hidden_users) == shared(&other.has_hidden_users)
+    }
+}
+
 /// The order in which calls take effect. A weaker consistency compares as greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -174,6 +209,16 @@ impl ClockSource {
         match self {
             Self::Test(clock) => Some(clock.now()),
             Self::Process(_) | Self::Server => None,
+        }
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Server, Self::Server) => true,
+            (Self::Process(one), Self::Process(other)) | (Self::Test(one), Self::Test(other)) => {
+                Arc::ptr_eq(one, other)
+            }
+            _ => false,
         }
     }
 }
