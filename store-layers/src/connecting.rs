@@ -264,10 +264,17 @@ impl<S: SessionStore> SessionStore for Connecting<S> {
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl<S: SessionStore> PurgeExpired for Connecting<S> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let store = self.store()?;
         combined::purge_expired(&[store], batch).await
+    }
+
+    async fn keep_alive(&self) {
+        if let Some(store) = self.opened() {
+            combined::keep_alive(&[store]).await;
+        }
     }
 }
 

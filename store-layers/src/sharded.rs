@@ -302,9 +302,14 @@ impl<S: SessionStore> SessionStore for Sharded<S> {
 }
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl<S: SessionStore> PurgeExpired for Sharded<S> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         combined::purge_expired(&self.all(), batch).await
+    }
+
+    async fn keep_alive(&self) {
+        combined::keep_alive(&self.all()).await;
     }
 }
 

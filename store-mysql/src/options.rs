@@ -117,8 +117,8 @@ impl MySqlStoreBuilder {
         self
     }
 
-    /// Limits the number of connections, 10 by default; the feed takes one more. Further calls
-    /// wait, within their timeout.
+    /// Limits the number of connections, 10 by default. Further calls wait, within their timeout.
+    /// The feed takes one more, and so does a load while it is overdue.
     ///
     /// A commit that the server has not answered in time keeps its connection until it is over on
     /// the server, as when it waits for a semi-synchronous replica. About a fifth of the

@@ -107,6 +107,10 @@ impl PurgeExpired for MySqlStore {
         }
         Ok(purged)
     }
+
+    async fn keep_alive(&self) {
+        self.tables.keep_alive().await;
+    }
 }
 
 /// The server counts the sessions. The timeout applies to each part of the table.

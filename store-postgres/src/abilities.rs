@@ -44,6 +44,10 @@ impl PurgeExpired for PostgresStore {
             }
         }
     }
+
+    async fn keep_alive(&self) {
+        self.0.pool.0.keep_alive().await;
+    }
 }
 
 impl PostgresStore {

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::io;
 
+use session_core::store::batch::BatchFailure;
 use session_core::store::{Applied, ErrorKind, StoreError, pem};
 use sqlx::error::DatabaseError;
 
@@ -41,6 +42,8 @@ pub(crate) struct Failure {
     pub(crate) is_refusal: bool,
     /// `true` if the connection's role lacks a privilege. The statement has had no effect.
     pub(crate) is_denied: bool,
+    /// `true` if a server has answered whose role is not that of the connection, such as a standby.
+    pub(crate) is_misrouted: bool,
 }
 
 impl Failure {
@@ -95,6 +98,17 @@ impl From<StoreError> for Failure {
             connection_lives: false,
             is_refusal: false,
             is_denied: false,
+            is_misrouted: false,
+        }
+    }
+}
+
+impl From<Failure> for BatchFailure {
+    fn from(failure: Failure) -> Self {
+        if failure.is_refusal {
+            Self::OneOfThem(failure.error)
+        } else {
+            Self::All(failure.error)
         }
     }
 }
@@ -177,6 +191,7 @@ fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
         connection_lives,
         is_refusal: false,
         is_denied: is_denied(error),
+        is_misrouted: false,
     };
     let refusal = |kind, connection_lives| Failure {
         is_refusal: true,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use session_core::store::batch::Batching;
+use session_core::store::batch::{Batcher, Batching};
 use session_core::store::commit::ServerClock;
 use session_core::store::feed::FeedPublisher;
 use session_core::store::listener::Listener;
@@ -19,6 +19,7 @@ use crate::feed::Notifications;
 use crate::sql::batched::batcher;
 use crate::sql::call::Connections;
 use crate::sql::driver::{PostgresDriver, STANDBY};
+use crate::sql::load::Loads;
 use crate::sql::migrate::{self, ADDITIONS};
 use crate::sql::names::Names;
 use crate::sql::pooler::{self, Pooling};
@@ -152,8 +153,8 @@ impl PostgresStoreBuilder {
         self
     }
 
-    /// Limits the number of connections, 10 by default; the feed takes one more. Further calls
-    /// wait, within their timeout.
+    /// Limits the number of connections, 10 by default. Further calls wait, within their timeout.
+    /// The feed takes one more, and so does a load while it is overdue.
     ///
     /// A statement that the server has not answered in time keeps its connection until it is over
     /// on the server, such as a commit that waits for a synchronous standby. About a fifth of the
@@ -336,9 +337,14 @@ impl PostgresStoreBuilder {
         let channel = self.has_feed.then(|| names.channel());
         let statements = Statements::new(&names, channel.as_deref());
         let clock = Arc::new(ServerClock::new(self.facts.clock.clone()));
+        let loads = Loads {
+            statement: statements.load.clone(),
+            connections: pool.clone(),
+            clock: Arc::clone(&clock),
+        };
 
         Ok(PostgresStore(Arc::new(Shared {
-            loading: batcher(&statements.load, &pool, &clock, self.batching),
+            loading: Batcher::new(loads, self.batching),
             creating: batcher(&statements.create, &pool, &clock, self.batching),
             replacing: batcher(&statements.replace, &pool, &clock, self.batching),
             deleting: batcher(&statements.delete, &pool, &clock, self.batching),

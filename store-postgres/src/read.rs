@@ -10,7 +10,6 @@ use session_core::store::wait::Deadline;
 use session_core::store::{Fence, LoadOutcome, Record, SessionId, StoreError, Subject, Timestamp};
 
 use crate::error::unexpected_reply;
-use crate::sql::batched::Load;
 use crate::sql::row::{self, State, Stored};
 use crate::store::PostgresStore;
 
@@ -21,7 +20,7 @@ impl PostgresStore {
         id: SessionId,
         deadline: Deadline,
     ) -> Result<Snapshot, StoreError> {
-        let row = self.0.loading.call(Load(id), deadline).await?;
+        let row = self.0.loading.call(id, deadline).await?;
         Ok(match row {
             Some(row) => self.settled(id, row::stored(&row)?, deadline).await?,
             None => Snapshot::new(self.clock().estimate()),

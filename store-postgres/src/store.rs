@@ -23,8 +23,9 @@ use tokio::sync::Semaphore;
 
 use crate::error::{Failure, unexpected_reply};
 use crate::feed::Notifications;
-use crate::sql::batched::{Batched, Delete, Insert, Load, Replace, filled};
+use crate::sql::batched::{Batched, Delete, Insert, Replace, filled};
 use crate::sql::call::Connections;
+use crate::sql::load::Loads;
 use crate::sql::row::{self, millis};
 use crate::sql::statements::Statements;
 
@@ -38,7 +39,7 @@ pub(crate) struct Shared {
     pub(crate) clock: Arc<ServerClock>,
     pub(crate) statements: Statements,
     pub(crate) pool: Connections,
-    pub(crate) loading: Batcher<Batched<Load>>,
+    pub(crate) loading: Batcher<Loads>,
     pub(crate) creating: Batcher<Batched<Insert>>,
     pub(crate) replacing: Batcher<Batched<Replace>>,
     pub(crate) deleting: Batcher<Batched<Delete>>,

@@ -5,7 +5,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
@@ -22,6 +22,9 @@ pub(super) const DEFAULT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The time from the first request to an early round, which should not slow that request down.
 const EARLY_DELAY: Duration = Duration::from_secs(1);
+
+/// The time between two pings: less than the 30 s for which a pool keeps an idle connection.
+const PING_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The time between two looks at a store that is not open yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -92,8 +95,9 @@ impl Sessions {
                 home.note_caller();
                 let check = check_once_open(shared.clone());
                 let rounds = clean_up_every(interval, first_request.clone(), shared.clone());
+                let pings = keep_alive(interval, shared.clone());
                 async {
-                    join(check, rounds).await;
+                    join3(check, rounds, pings).await;
                 }
             })
         });
@@ -190,6 +194,24 @@ async fn clean_up_every(interval: Duration, first_request: FirstRequest, shared:
         let round = tokio::spawn(async move { sessions.clean_up(purge_failed).await });
         purge_failed = round.await.unwrap_or(purge_failed);
         sleep(interval).await;
+    }
+}
+
+/// Keeps a connection open between the rounds, unless they are so rare that the database may sleep.
+async fn keep_alive(interval: Duration, shared: Weak<Shared>) {
+    if interval > DEFAULT_INTERVAL {
+        return;
+    }
+
+    // A ping that met a round would make it open a second connection.
+    sleep(PING_INTERVAL / 2).await;
+    while let Some(sessions) = upgrade(&shared) {
+        if let Some(purge) = sessions.store().abilities().purge {
+            purge.keep_alive().await;
+        }
+
+        drop(sessions);
+        sleep(PING_INTERVAL).await;
     }
 }
 

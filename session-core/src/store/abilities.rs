@@ -54,6 +54,13 @@ pub trait PurgeExpired: fmt::Debug + Send + Sync {
     ///
     /// `Unavailable`.
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError>;
+
+    /// Keeps an idle connection open, so that the next request need not connect. Does nothing by
+    /// default. A store that wraps others forwards it.
+    ///
+    /// The cleanup calls this every 20 s, but only if it wakes the database every minute anyway.
+    #[doc(alias = "ping")]
+    async fn keep_alive(&self) {}
 }
 
 /// A feed of sessions that ended or were renewed.

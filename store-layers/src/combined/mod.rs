@@ -6,7 +6,7 @@ mod walk;
 
 use std::ops::RangeInclusive;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::wait::Deadline;
 use session_core::store::{
@@ -71,6 +71,12 @@ pub(crate) async fn purge_expired(
         Some(error) if purged.is_empty() => Err(error),
         _ => Ok(purged),
     }
+}
+
+/// Keeps a connection of each store open.
+pub(crate) async fn keep_alive(stores: &Stores<'_>) {
+    let purges = stores.iter().filter_map(|store| store.abilities().purge);
+    join_all(purges.map(|purge| purge.keep_alive())).await;
 }
 
 /// The feeds of all stores as one.

@@ -13,9 +13,14 @@ use super::Draining;
 use crate::combined;
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl<New: SessionStore, Old: SessionStore> PurgeExpired for Draining<New, Old> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         combined::purge_expired(&self.both(), batch).await
+    }
+
+    async fn keep_alive(&self) {
+        combined::keep_alive(&self.both()).await;
     }
 }
 

@@ -13,6 +13,7 @@ use super::store::Encrypted;
 use crate::combined;
 
 #[async_trait]
+#[deny(clippy::missing_trait_methods)]
 impl<S: SessionStore> PurgeExpired for Encrypted<S> {
     async fn purge_expired(&self, batch: usize) -> Result<Vec<(SessionId, Record)>, StoreError> {
         let Some(purge) = self.0.source.abilities().purge else {
@@ -31,6 +32,10 @@ impl<S: SessionStore> PurgeExpired for Encrypted<S> {
                 return Ok(opened);
             }
         }
+    }
+
+    async fn keep_alive(&self) {
+        combined::keep_alive(&[&self.0.source]).await;
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use session_core::store::database::Failure;
-use session_core::store::pool::{Lease, Release};
+use session_core::store::pool::{Lease, Release, Role};
 use session_core::store::{StoreError, Timestamp};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Decode, Execute, Executor as _, MySql, MySqlConnection, Row as _, Type};
@@ -13,7 +13,7 @@ use sqlx::{AssertSqlSafe, Decode, Execute, Executor as _, MySql, MySqlConnection
 use crate::error::{
     TAKES_NO_WRITES, failure, is_conflict, is_stale, is_write_refused, number, refused, store_error,
 };
-use crate::sql::driver::MySqlDriver;
+use crate::sql::driver::{MySqlDriver, role_from};
 use crate::sql::names::Names;
 use crate::sql::retry::Retry;
 use crate::sql::topology::Topology;
@@ -131,6 +131,21 @@ impl Call {
         Ok(rows.collect())
     }
 
+    /// Runs a query that is its connection's check. Returns the time before it, and its rows.
+    pub(super) async fn load(mut self, query: &str) -> Result<(Timestamp, Vec<MySqlRow>), Failure> {
+        // Only Group Replication needs a round trip for this.
+        if !self.lease.is_checked() {
+            let connection = &mut self.lease.connection()?.inner;
+            if !self.topology.still_holds(connection).await {
+                return Err(Retry::StaleConnection.into());
+            }
+        }
+
+        let mut rows = self.send_all(&[TIME, query]).await?.into_iter();
+        let now = self.time(rows.next().as_ref())?;
+        Ok((now, rows.collect()))
+    }
+
     /// The server's time; in a transaction, that after the wait for its locks.
     pub(super) async fn server_time(&mut self) -> Result<Timestamp, Failure> {
         if let Some(now) = self.now {
@@ -143,10 +158,15 @@ impl Call {
     /// Reads the reply to [`TIME`]. If the server has become read-only, the connection is closed.
     pub(crate) fn time(&mut self, row: Option<&MySqlRow>) -> Result<Timestamp, Failure> {
         let row = row.ok_or("the server did not return the time")?;
-        if get::<i64>(row, 1)? != 0 && !self.is_read_only() {
+        let role = role_from(get(row, 1)?);
+        if role == Role::ReadOnly && !self.is_read_only() {
             self.lease.release = Release::Close;
             return Err(Retry::WriteRefused.into());
         }
+        if !self.lease.confirm(role) {
+            return Err(Retry::StaleConnection.into());
+        }
+
         Ok(Timestamp::from_millis(get::<i64>(row, 0)?.try_into()?))
     }
 
@@ -255,6 +275,8 @@ impl Call {
         rows.map_err(|error| {
             // An old connection may just be stale. Lost new ones are retried up to a limit.
             let may_retry = match error {
+                // The pool repeats this load, and checks the other connections one by one.
+                _ if !self.lease.is_checked() => false,
                 _ if self.lease.is_reused() => is_stale(&error),
                 sqlx::Error::Io(_) => self.lost.fetch_add(1, Ordering::Relaxed) < MAX_LOST,
                 _ => false,

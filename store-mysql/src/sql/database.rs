@@ -21,7 +21,7 @@ use session_core::store::{Shard, Timestamp};
 use sqlx::AssertSqlSafe;
 use sqlx::mysql::MySqlRow;
 
-use crate::sql::call::{Call, TIME, get};
+use crate::sql::call::{Call, get};
 use crate::sql::driver::MySqlDriver;
 use crate::sql::names::Names;
 use crate::sql::retry::Retry;
@@ -56,6 +56,10 @@ impl Tables {
         let lease = self.pool.acquire(purpose).await?;
         Ok(Call::new(lease, Arc::clone(&self.lost))?)
     }
+
+    pub(crate) async fn keep_alive(&self) {
+        self.pool.keep_alive().await;
+    }
 }
 
 impl Database for Tables {
@@ -81,11 +85,12 @@ impl Database for Tables {
     }
 
     async fn find(&self, ids: Vec<[u8; 16]>) -> Result<(Timestamp, Vec<Row>), Failure> {
-        let mut call = self.acquire(Purpose::Read).await?;
-        let rows = call.run(&format!("{TIME}; {}", by_ids(&ids))).await?;
+        let query = &by_ids(&ids);
+        let send =
+            |lease| async move { Call::new(lease, Arc::clone(&self.lost))?.load(query).await };
 
-        let now = call.time(rows.first())?;
-        Ok((now, rows.iter().skip(1).map(row).collect::<Result<_, _>>()?))
+        let (now, rows) = self.pool.load(send).await?;
+        Ok((now, rows.iter().map(row).collect::<Result<_, _>>()?))
     }
 
     async fn swap(&self, rows: &[Swap]) -> Result<bool, Failure> {

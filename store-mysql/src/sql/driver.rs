@@ -123,8 +123,13 @@ impl MySqlDriver {
 /// Reads the reply to a query for `READ_ONLY`.
 fn role(rows: &[MySqlRow]) -> Result<Role, sqlx::Error> {
     let row = rows.first().ok_or(sqlx::Error::RowNotFound)?;
-    Ok(match row.try_get::<i64, _>(0)? {
+    row.try_get(0).map(role_from)
+}
+
+/// Translates the value of `READ_ONLY`.
+pub(super) const fn role_from(read_only: i64) -> Role {
+    match read_only {
         0 => Role::Primary,
         _ => Role::ReadOnly,
-    })
+    }
 }

@@ -1,8 +1,8 @@
-//! Loads, inserts, changes and ends that arrive at the same time: one statement for all of a kind,
-//! over arrays.
+//! Inserts, changes and ends that arrive at the same time: one statement for all of a kind, over
+//! arrays.
 //!
-//! The values are bound in the order of the parameters in `load.sql`, `insert.sql`, `replace.sql`
-//! and `delete.sql`.
+//! The values are bound in the order of the parameters in `insert.sql`, `replace.sql` and
+//! `delete.sql`.
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
@@ -23,8 +23,6 @@ use crate::sql::row::{self, duration_millis, millis};
 
 /// The operation of one caller in a statement: an element of each array.
 pub(crate) trait Operation: Send + Sync + Sized + 'static {
-    const PURPOSE: Purpose;
-
     fn id(&self) -> SessionId;
 
     /// The approximate number of bytes that the operation adds to the statement.
@@ -52,33 +50,18 @@ fn all<'a, P, T>(operations: &'a [P], field: impl Fn(&'a P) -> T) -> Vec<T> {
 }
 
 /// The approximate number of bytes of an operation without its entries.
-const FIXED_BYTES: usize = 128;
+pub(super) const FIXED_BYTES: usize = 128;
 
-/// A session to read.
-pub(crate) struct Load(pub(crate) SessionId);
-
-impl Operation for Load {
-    const PURPOSE: Purpose = Purpose::Read;
-
-    fn id(&self) -> SessionId {
-        self.0
-    }
-
-    fn bytes(&self) -> usize {
-        FIXED_BYTES
-    }
-
-    fn add(_: &[Self], _: &ServerClock, statement: Statement) -> Statement {
-        statement
-    }
+/// The number of waiting operations that are worth another statement. A statement costs the server
+/// as much as a dozen rows. A second one lets calls go on while the first is held up.
+pub(super) const fn worth_sending(in_flight: usize) -> usize {
+    12 * in_flight.saturating_sub(1)
 }
 
 /// A session to insert.
 pub(crate) struct Insert(pub(crate) Decision);
 
 impl Operation for Insert {
-    const PURPOSE: Purpose = Purpose::Change;
-
     fn id(&self) -> SessionId {
         self.0.id
     }
@@ -124,8 +107,6 @@ impl Replace {
 }
 
 impl Operation for Replace {
-    const PURPOSE: Purpose = Purpose::Change;
-
     fn id(&self) -> SessionId {
         self.0.id
     }
@@ -169,8 +150,6 @@ pub(crate) struct Delete {
 }
 
 impl Operation for Delete {
-    const PURPOSE: Purpose = Purpose::Change;
-
     fn id(&self) -> SessionId {
         self.id
     }
@@ -231,7 +210,7 @@ impl<P: Operation> BatchSender for Batched<P> {
     }
 
     fn in_doubt(&self) -> Applied {
-        P::PURPOSE.in_doubt()
+        Applied::Unknown
     }
 
     fn bytes(&self, operation: &P) -> usize {
@@ -240,17 +219,15 @@ impl<P: Operation> BatchSender for Batched<P> {
 
     /// No two changes of the same session are in one statement.
     fn session(&self, operation: &P) -> Option<SessionId> {
-        (P::PURPOSE == Purpose::Change).then(|| operation.id())
+        Some(operation.id())
     }
 
-    /// A statement costs the server as much as a dozen rows. A second one lets calls go on while
-    /// the first is held up.
     fn worth_sending(&self, in_flight: usize) -> usize {
-        12 * in_flight.saturating_sub(1)
+        worth_sending(in_flight)
     }
 
     async fn connection(&self, deadline: Deadline) -> Result<Call, StoreError> {
-        self.connections.call(P::PURPOSE, deadline).await
+        self.connections.call(Purpose::Change, deadline).await
     }
 
     async fn send(
@@ -259,13 +236,7 @@ impl<P: Operation> BatchSender for Batched<P> {
         operations: &[P],
     ) -> Result<Vec<Result<Self::Answer, StoreError>>, BatchFailure> {
         let statement = filled(self.statement.clone(), &self.clock, operations);
-        let rows = call.rows(statement).await.map_err(|failure| {
-            if failure.is_refusal {
-                BatchFailure::OneOfThem(failure.error)
-            } else {
-                BatchFailure::All(failure.error)
-            }
-        })?;
+        let rows = call.rows(statement).await?;
 
         let with_id = |row: PgRow| {
             let last = row.len().saturating_sub(1);

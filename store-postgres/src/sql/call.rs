@@ -1,5 +1,7 @@
 //! Calls: a statement on a connection, with a timeout.
 
+use std::io;
+
 use session_core::store::login::LoginProvider;
 use session_core::store::pool::{Lease, Pool, Purpose, Release};
 use session_core::store::wait::Deadline;
@@ -8,8 +10,13 @@ use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::query::Query;
 use sqlx::{Execute as _, Postgres};
 
-use crate::error::Failure;
-use crate::sql::driver::PostgresDriver;
+use crate::error::{Failure, unapplied, unexpected_reply};
+use crate::sql::driver::{PostgresDriver, role_at};
+use crate::sql::row;
+
+/// The number of times that a load is sent again if a standby has answered it. A proxy such as
+/// Pgpool picks a server for each connection's reads, so another connection may reach the primary.
+const STANDBY_RETRIES: u32 = 20;
 
 /// A statement and its values.
 pub(crate) type Statement = Query<'static, Postgres, PgArguments>;
@@ -42,6 +49,31 @@ impl Connections {
         rows.map_err(|failure| failure.error)
     }
 
+    /// Runs a statement whose rows end with the server's role, which saves the pool's check. The
+    /// caller applies the deadline to the wait for a connection.
+    pub(crate) async fn load(
+        &self,
+        statement: impl Fn() -> Statement,
+        deadline: Deadline,
+    ) -> Result<Vec<PgRow>, Failure> {
+        let send = |lease| {
+            let call = Call {
+                lease,
+                purpose: Purpose::Read,
+                deadline,
+            };
+            call.load(statement())
+        };
+
+        let mut retries = 0..STANDBY_RETRIES;
+        loop {
+            match self.0.load(send).await {
+                Err(failure) if failure.is_misrouted && retries.next().is_some() => {}
+                reply => return reply,
+            }
+        }
+    }
+
     /// Waits for a connection.
     pub(crate) async fn call(
         &self,
@@ -61,12 +93,41 @@ impl Connections {
 }
 
 impl Call {
-    /// Sends the statement and returns its rows. If that costs the connection, it is sent again on
-    /// another one, as far as [`Retries`] allows.
-    pub(crate) async fn rows(mut self, mut statement: Statement) -> Result<Vec<PgRow>, Failure> {
+    /// Sends the statement and returns its rows.
+    pub(crate) async fn rows(self, statement: Statement) -> Result<Vec<PgRow>, Failure> {
+        let (rows, _) = self.send_with_retries(statement).await?;
+        Ok(rows)
+    }
+
+    /// As [`rows`](Self::rows), but only if the role in them passes the pool's check.
+    async fn load(self, statement: Statement) -> Result<Vec<PgRow>, Failure> {
+        let (rows, mut lease) = self.send_with_retries(statement).await?;
+
+        let first = rows.first().ok_or_else(unexpected_reply)?;
+        let why = match role_at(first, row::MORE) {
+            Ok(role) if lease.confirm(role) => return Ok(rows),
+            Ok(_) => io::Error::other("the server's role has changed").into(),
+            Err(standby) => standby,
+        };
+
+        lease.release = Release::Close;
+        Err(Failure {
+            is_misrouted: true,
+            ..unapplied(why).into()
+        })
+    }
+
+    /// Sends the statement. If that costs the connection, it is sent again on another one, as far
+    /// as [`Retries`] allows. Returns the rows, and the connection on which they came.
+    async fn send_with_retries(
+        mut self,
+        mut statement: Statement,
+    ) -> Result<(Vec<PgRow>, Lease<PostgresDriver>), Failure> {
         let logins = self.lease.pool().driver().server.logins.clone();
-        if self.purpose == Purpose::Change && logins.is_none() {
-            return self.send(statement).await;
+        let is_sent_once = self.purpose == Purpose::Change && logins.is_none();
+        // The pool itself repeats a load whose connection was unchecked.
+        if is_sent_once || !self.lease.is_checked() {
+            return Ok((self.send(statement).await?, self.lease));
         }
 
         // Sending consumes a statement, so each attempt is built from its parts.
@@ -87,7 +148,7 @@ impl Call {
             let attempt = sqlx::query_with(text.clone(), arguments.clone());
             let failure = match self.send(attempt).await {
                 Err(failure) if self.lease.release == Release::Close => failure,
-                reply => return reply,
+                reply => return Ok((reply?, self.lease)),
             };
             if !retries.take(&failure, self.lease.is_reused()) {
                 return Err(failure);

@@ -76,7 +76,12 @@ impl Driver for PostgresDriver {
 
 /// Reads the reply to [`ROLE`].
 pub(crate) fn role(row: &PgRow) -> Result<Role, sqlx::Error> {
-    match (row.try_get(0)?, row.try_get(1)?) {
+    role_at(row, 0)
+}
+
+/// Reads the columns of [`ROLE`] that begin at a position.
+pub(crate) fn role_at(row: &PgRow, at: usize) -> Result<Role, sqlx::Error> {
+    match (row.try_get(at)?, row.try_get(at + 1)?) {
         // After a fail-over, the name of the primary may lead to the old one for a while.
         (true, _) => Err(sqlx::Error::Io(io::Error::other(STANDBY))),
         (false, true) => Ok(Role::ReadOnly),

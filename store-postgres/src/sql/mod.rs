@@ -3,6 +3,7 @@
 pub(crate) mod batched;
 pub(crate) mod call;
 pub(crate) mod driver;
+pub(crate) mod load;
 pub(crate) mod migrate;
 pub(crate) mod names;
 pub(crate) mod pooler;

@@ -2,6 +2,7 @@
 
 use sqlx::SqlStr;
 
+use crate::sql::driver::ROLE;
 use crate::sql::names::{Names, with_lf};
 
 /// The statements that a store sends while it is in use.
@@ -63,7 +64,7 @@ impl Statements {
         };
 
         Self {
-            load: tagged(include_str!("load.sql")),
+            load: tagged(&include_str!("load.sql").replace("{role}", ROLE)),
             hold: tagged(include_str!("hold.sql")),
             create: insert("(SELECT {now}($2))", ""),
             // Sign-ins take the subject's lock, so that two at once cannot both take the last place

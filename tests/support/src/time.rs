@@ -31,6 +31,19 @@ pub async fn fast_forward<T>(future: impl Future<Output = T>) -> T {
     }
 }
 
+/// Awaits a future while tokio's clock stands still. It must not wait for a timer.
+pub async fn in_no_time<T>(future: impl Future<Output = T>) -> T {
+    // A paused clock jumps to the next timer, unless a blocking task is running.
+    let (_running, ended) = std::sync::mpsc::channel::<()>();
+    let brake = tokio::task::spawn_blocking(move || ended.recv_timeout(TIME_LIMIT));
+
+    time::pause();
+    let output = future.await;
+    time::resume();
+    assert!(!brake.is_finished(), "it has waited for a timer");
+    output
+}
+
 /// Awaits a call that gets no answer. Its store must end it by the timeout.
 pub async fn times_out<T>(call: impl Future<Output = T>) -> T {
     let ended = fast_forward(timeout(TIME_LIMIT * 3 / 2, call)).await;

@@ -11,6 +11,7 @@
 //! | [`context`] | the application's closures on actix-web |
 //! | [`logins`] | passwords and users that change all the time, or are slow to look up |
 //! | [`hosted`] | imitations of the services in `docs/hosted-services.md` |
+//! | [`quiet`] | idle connections of the SQL stores |
 //! | [`sharded`] | several servers as one store, of which one stops or is new |
 //! | [`reasons`] | what the log says is wrong |
 //!
@@ -35,6 +36,7 @@ mod late_changes;
 mod log;
 mod logins;
 mod operations;
+mod quiet;
 mod reasons;
 mod scenarios;
 mod sharded;
@@ -73,6 +75,7 @@ fn main() -> ExitCode {
         late_changes::trials(),
         bursts::trials(),
         hosted::trials(),
+        quiet::trials(),
         logins::trials(),
         workers::trials(),
         context::trials(),

@@ -71,6 +71,21 @@ impl<D: Driver> Lease<D> {
     pub fn is_read_only(&self) -> bool {
         matches!(&self.held, Some((connection, _)) if connection.role == Role::ReadOnly)
     }
+
+    /// Returns `false` while a [load](Pool::load) has yet to check the connection. It
+    /// is then closed at the end of the lease, whatever [`release`](Self::release) says.
+    #[must_use]
+    pub fn is_checked(&self) -> bool {
+        matches!(&self.held, Some((connection, _)) if connection.is_checked)
+    }
+
+    /// Checks the connection, if that is due, by the role in a load's reply. Returns whether the
+    /// reply counts.
+    #[must_use]
+    pub fn confirm(&mut self, role: Role) -> bool {
+        let held = self.held.as_mut();
+        held.is_some_and(|(connection, _)| connection.is_checked || connection.confirm(role))
+    }
 }
 
 impl<D: Driver> Drop for Lease<D> {
@@ -79,6 +94,7 @@ impl<D: Driver> Drop for Lease<D> {
             return;
         };
         match self.release {
+            _ if !connection.is_checked => drop(connection),
             Release::Keep => self.pool.keep(connection),
             // Before its slot is free, or the next caller would count it as open.
             Release::Close => drop(connection),

@@ -5,7 +5,8 @@
 //!
 //! - It follows the primary. Every connection asks twice a second whether its server still takes
 //!   writes. One to a read-only server only reads, and is replaced after half a second.
-//! - An idle connection is checked before it is used, and closed before a firewall drops it.
+//! - An idle connection is checked before it is used, and closed before a firewall drops it. Only a
+//!   load is [its own check](Pool::load).
 //! - A statement that nobody waits for any more keeps its slot until the server is done with it.
 //!   Some slots are left to reads.
 //! - If the server grants no further connection, or a pooler queues it, calls wait for those that
@@ -14,7 +15,9 @@
 //! A *slot* is a permit to use one connection. A *pooler* is a proxy that pools connections in
 //! front of the server.
 
+mod idle;
 mod lease;
+mod load;
 mod unanswered;
 
 use std::fmt;
@@ -28,24 +31,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use self::idle::{Check, Idle};
 pub use self::lease::{Lease, Release};
 use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::runtime::{Spawner, Task};
 use crate::store::wait::Deadline;
 
-/// The time for which an idle connection is kept. Proxies and firewalls drop connections that are
-/// idle for 50 s or more, often silently.
-const MAX_IDLE: Duration = Duration::from_secs(30);
-
-/// The time for which an idle connection is used without a check. The server may have closed it,
-/// and a change that is sent on a closed connection fails with an unknown outcome.
-const TRUSTED_IDLE: Duration = Duration::from_millis(100);
-
 /// The time after which a connection is checked however busy it is, or replaced if it is read-only.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// The longest wait for the reply to a check.
-const CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The time after which a call that is connecting would also take an open connection.
 const CONNECT_GRACE: Duration = Duration::from_secs(1);
@@ -148,6 +141,8 @@ struct Shared<D: Driver> {
     slots: Arc<Semaphore>,
     /// The slots that writes may take. The others are left to reads, which no commit holds up.
     write_slots: Arc<Semaphore>,
+    /// One slot beyond the limit, for a hedged load.
+    spare_slot: Arc<Semaphore>,
     /// Each connection has a clone, so that they can be counted.
     open: Arc<()>,
     /// The number of connections to a primary that were ever opened.
@@ -163,15 +158,11 @@ struct Connection<D: Driver> {
     /// [`Shared::primaries`] before it was opened.
     primaries: u64,
     check_at: Deadline,
+    /// `false` while it waits for a check.
+    is_checked: bool,
     /// An idle task on the runtime that drives the socket. It shows whether that is still usable.
     canary: Task,
     _open: Arc<()>,
-}
-
-struct Idle<D: Driver> {
-    connection: Connection<D>,
-    trusted_until: Deadline,
-    kept_until: Deadline,
 }
 
 /// The permits to hold a connection.
@@ -193,6 +184,7 @@ impl<D: Driver> Pool<D> {
             idle: Mutex::default(),
             slots: Arc::new(Semaphore::new(max)),
             write_slots: Arc::new(Semaphore::new(max - for_reads)),
+            spare_slot: Arc::new(Semaphore::new(1)),
             open: Arc::default(),
             primaries: AtomicU64::new(0),
             probing: Semaphore::new(1),
@@ -218,12 +210,16 @@ impl<D: Driver> Pool<D> {
     ///
     /// The driver's, if no connection is open; `Unavailable` for a write to a read-only server.
     pub async fn acquire(&self, purpose: Purpose) -> Result<Lease<D>, StoreError> {
+        self.acquire_with(purpose, Check::First).await
+    }
+
+    async fn acquire_with(&self, purpose: Purpose, check: Check) -> Result<Lease<D>, StoreError> {
         self.0.spawner.note_caller();
 
         let mut retries = 0..RETRIES;
         loop {
             let slot = self.slot(purpose).await?;
-            if let Some(connection) = self.reuse(purpose).await {
+            if let Some(connection) = self.reuse(purpose, check).await {
                 return Ok(Lease::new(self.clone(), connection, slot, true));
             }
 
@@ -262,20 +258,6 @@ impl<D: Driver> Pool<D> {
         }
     }
 
-    /// Makes the next calls check the idle connections. When one is lost, the others often are too.
-    pub fn distrust_idle(&self) {
-        let now = Deadline::after(Duration::ZERO);
-        for idle in self.0.idle.lock().iter_mut() {
-            idle.trusted_until = now;
-        }
-    }
-
-    /// Closes the idle connections.
-    pub fn close_idle(&self) {
-        let idle = std::mem::take(&mut *self.0.idle.lock());
-        drop(idle);
-    }
-
     async fn slot(&self, purpose: Purpose) -> Result<Slot, StoreError> {
         let permit = async |semaphore: &Arc<Semaphore>| {
             let permit = Arc::clone(semaphore).acquire_owned().await;
@@ -291,45 +273,6 @@ impl<D: Driver> Pool<D> {
         })
     }
 
-    /// Takes an idle connection that still works, and closes those that it passes over.
-    async fn reuse(&self, purpose: Purpose) -> Option<Connection<D>> {
-        while let Some(idle) = self.take_idle() {
-            let mut connection = idle.connection;
-            let is_due = connection.check_at.has_passed();
-            // A read-only connection is replaced when its check is due, because a new one may reach
-            // the new primary; and at once if another connection has reached a primary since.
-            let has_successor = connection.primaries != self.0.primaries.load(Ordering::SeqCst);
-            let is_outdated = connection.role == Role::ReadOnly && (is_due || has_successor);
-            if is_outdated || !connection.canary.is_usable() {
-                continue;
-            }
-
-            if !connection.serves(purpose) {
-                return None;
-            }
-            if !is_due && !idle.trusted_until.has_passed() {
-                return Some(connection);
-            }
-
-            // A check that hangs must leave the call enough time to connect.
-            let deadline = Deadline::after(CHECK_TIMEOUT.min(self.0.timeout / 4));
-            let check = Box::pin(D::role(&mut connection.inner));
-            match deadline.within(check).await {
-                Some(Some(role)) if role == connection.role => {
-                    if role == Role::Primary {
-                        connection.check_at = Deadline::after(CHECK_INTERVAL);
-                    }
-                    return Some(connection);
-                }
-                // The connection is broken, or its server has changed roles.
-                Some(_) => {}
-                // The check timed out. The others are probably unresponsive as well.
-                None => self.close_idle(),
-            }
-        }
-        None
-    }
-
     /// Waits for an open connection once a new one is overdue: a full pooler does not refuse a
     /// client, but lets it wait for minutes. Also returns a second slot, for the new one.
     async fn reuse_instead(&self, purpose: Purpose) -> Result<(Connection<D>, Slot), StoreError> {
@@ -337,7 +280,7 @@ impl<D: Driver> Pool<D> {
         loop {
             // Under load, connections pass straight to those who queue for a slot.
             let turn = self.slot(Purpose::Read).await?;
-            if let Some(connection) = self.reuse(purpose).await {
+            if let Some(connection) = self.reuse(purpose, Check::First).await {
                 tracing::warn!("a new connection is overdue: is the pool of a pooler too small?");
                 return Ok((connection, turn));
             }
@@ -362,14 +305,6 @@ impl<D: Driver> Pool<D> {
         });
     }
 
-    /// Takes the idle connection that was used last. Closes those that were idle for too long.
-    fn take_idle(&self) -> Option<Idle<D>> {
-        let mut idle = self.0.idle.lock();
-        let old = idle.partition_point(|idle| idle.kept_until.has_passed());
-        idle.drain(..old);
-        idle.pop()
-    }
-
     async fn connect(&self) -> Result<Connection<D>, ConnectError> {
         let primaries = self.0.primaries.load(Ordering::SeqCst);
         let pool = self.clone();
@@ -390,17 +325,10 @@ impl<D: Driver> Pool<D> {
             role,
             primaries,
             check_at: Deadline::after(CHECK_INTERVAL),
+            is_checked: true,
             canary: Task::spawn(&runtime, pending()),
             _open: Arc::clone(&self.0.open),
         })
-    }
-
-    fn keep(&self, connection: Connection<D>) {
-        self.0.idle.lock().push(Idle {
-            connection,
-            trusted_until: Deadline::after(TRUSTED_IDLE),
-            kept_until: Deadline::after(MAX_IDLE),
-        });
     }
 
     /// Leaves a slot unused for a while, so that calls wait for the connections that are open.
@@ -422,6 +350,15 @@ impl<D: Driver> Connection<D> {
     /// server: it may still accept those of an administrator, and they would be lost.
     fn serves(&self, purpose: Purpose) -> bool {
         self.role == Role::Primary || purpose == Purpose::Read
+    }
+
+    /// Takes the reply to a check, and returns whether the server still has its role.
+    fn confirm(&mut self, role: Role) -> bool {
+        self.is_checked = role == self.role;
+        if self.is_checked && role == Role::Primary {
+            self.check_at = Deadline::after(CHECK_INTERVAL);
+        }
+        self.is_checked
     }
 }
 

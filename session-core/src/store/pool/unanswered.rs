@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
-use super::{Connection, Driver, Pool, Purpose, Shared, Slot};
+use super::{Check, Connection, Driver, Pool, Purpose, Shared, Slot};
 use crate::store::wait::Deadline;
 
 /// The interval at which the server is asked whether it is still running the statement.
@@ -55,7 +55,7 @@ impl<D: Driver> Pool<D> {
 
         let probing = async {
             let reused = match slot {
-                Some(_) => self.reuse(Purpose::Read).await,
+                Some(_) => self.reuse(Purpose::Read, Check::First).await,
                 None => None,
             };
             let mut connection = match reused {

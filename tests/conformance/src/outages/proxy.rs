@@ -88,6 +88,7 @@ struct Shared {
     disconnect: watch::Sender<(u64, Disconnect)>,
     /// The bytes that reached the server, and those that came back.
     passed: [AtomicUsize; 2],
+    requests: AtomicUsize,
     /// If set, faults only affect connections on which a client has sent this.
     word: Option<&'static str>,
     interception: Mutex<Option<mpsc::Sender<Chunk>>>,
@@ -133,6 +134,7 @@ impl Proxy {
             traffic: watch::Sender::new(Traffic::Passes),
             disconnect: watch::Sender::new((0, Disconnect::Closed)),
             passed: Default::default(),
+            requests: AtomicUsize::new(0),
             word,
             interception: Mutex::new(None),
         });
@@ -213,6 +215,12 @@ impl Proxy {
             .passed
             .each_ref()
             .map(|bytes| bytes.load(Ordering::Relaxed))
+    }
+
+    /// The chunks that have passed to the server: one for each round trip, if requests are small.
+    #[must_use]
+    pub fn requests(&self) -> usize {
+        self.shared.requests.load(Ordering::Relaxed)
     }
 }
 
@@ -453,6 +461,9 @@ async fn pump(
 
         // Counted first, so that whoever has received the bytes finds them counted.
         connection.shared.passed[direction as usize].fetch_add(chunk.len(), Ordering::Relaxed);
+        if direction == Direction::Request {
+            connection.shared.requests.fetch_add(1, Ordering::Relaxed);
+        }
         if to.write_all(chunk).await.is_err() || is_last {
             break;
         }

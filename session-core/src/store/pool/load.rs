@@ -1,0 +1,85 @@
+//! Loads, which check their own connection, and so take one round trip on a quiet server too.
+//!
+//! A load brings the server's role with it, and is safe to repeat. But a connection that a firewall
+//! has dropped looks like a slow one. So an overdue load is *hedged*: it is also sent on a new
+//! connection, and the first reply counts.
+
+use std::sync::Arc;
+
+use tokio::time::sleep;
+
+use super::{Check, Driver, Lease, Pool, Purpose, Slot};
+use crate::store::error::StoreError;
+
+impl<D: Driver> Pool<D> {
+    /// Runs a load, without checking an idle connection first. The caller applies the timeout.
+    ///
+    /// `send` must only read, and fail unless [`Lease::confirm`] accepts the role in its reply. It
+    /// may be called three times, and twice at once.
+    ///
+    /// # Errors
+    ///
+    /// That of `send` on a checked connection, or the driver's if no connection is open.
+    pub async fn load<T, E, F>(&self, send: impl Fn(Lease<D>) -> F) -> Result<T, E>
+    where
+        E: From<StoreError>,
+        F: Future<Output = Result<T, E>>,
+    {
+        let mut lease = self.acquire_with(Purpose::Read, Check::ByLoad).await?;
+        if !lease.is_checked() {
+            // Boxed, because the future is large, and a busy server rarely needs it.
+            if let Some(reply) = Box::pin(self.hedged(lease, &send)).await {
+                return Ok(reply);
+            }
+            lease = self.acquire(Purpose::Read).await?;
+        }
+        send(lease).await
+    }
+
+    /// Sends a load on an unchecked connection, and hedges it. Returns `None` if it has failed.
+    async fn hedged<T, E, F>(&self, lease: Lease<D>, send: &impl Fn(Lease<D>) -> F) -> Option<T>
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let mut first = Box::pin(send(lease));
+        tokio::select! {
+            biased;
+            reply = &mut first => return reply.ok(),
+            () = sleep(self.check_timeout()) => {}
+        }
+
+        let second = async {
+            let lease = match self.open_spare().await {
+                Some(lease) => lease,
+                // The server grants no further connection, but another idle one may work.
+                None => self.acquire(Purpose::Read).await.ok()?,
+            };
+            let is_new = !lease.is_reused();
+            let reply = send(lease).await.ok()?;
+
+            if is_new {
+                // The other idle connections are probably unresponsive as well.
+                self.close_untrusted();
+            }
+            Some(reply)
+        };
+        tokio::select! {
+            biased;
+            Ok(reply) = first => Some(reply),
+            Some(reply) = Box::pin(second) => Some(reply),
+            else => None,
+        }
+    }
+
+    /// Opens a connection beyond the limit, since silent ones may hold all slots. It counts as
+    /// unchecked, so the connection that loses the race is closed, whichever it is.
+    async fn open_spare(&self) -> Option<Lease<D>> {
+        let slot = Slot {
+            permit: Arc::clone(&self.0.spare_slot).acquire_owned().await.ok()?,
+            _write: None,
+        };
+        let mut connection = self.connect().await.ok()?;
+        connection.is_checked = false;
+        Some(Lease::new(self.clone(), connection, slot, false))
+    }
+}

@@ -1,0 +1,258 @@
+//! The SQL stores on a quiet site, where every request finds its connection idle.
+
+use std::future::ready;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use libtest_mimic::Trial;
+use session_conformance::{Proxy, Traffic};
+use session_core::Sessions;
+use session_core::store::{ErrorKind, Remember, SessionId, SessionStore as _, SharedStore};
+use store_layers::{Connecting, Draining, Sharded};
+use store_memory::MemoryStore;
+use store_mysql::MySqlStore;
+use store_postgres::PostgresStore;
+use store_postgres::sqlx::{Connection as _, Executor as _, PgConnection};
+use test_servers::{MySqlServer, PostgresServer, eventually};
+use test_support::postgres::Schema;
+use test_support::relay::{self, Route};
+use test_support::sessions::{applied, fresh_id, fresh_subject, live, load_error, set, visitor};
+use test_support::time::{in_no_time, skip};
+use tokio::runtime::Builder;
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use crate::{GENEROUS, HUNG};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Makes a trial of each test for each database.
+macro_rules! on_both {
+    ($($name:ident),* $(,)?) => {
+        vec![$(
+            trial("quiet::postgres", stringify!($name), || $name(Server::postgres())),
+            trial("quiet::mysql", stringify!($name), || $name(Server::mysql())),
+        )*]
+    };
+}
+
+pub(crate) fn trials() -> Vec<Trial> {
+    let mut trials = on_both![
+        a_load_takes_one_round_trip_and_only_a_change_waits_for_a_check,
+        a_load_survives_silent_and_slow_connections,
+        the_cleanup_keeps_a_connection_open_unless_the_database_may_sleep,
+    ];
+    trials.push(trial(
+        "quiet::postgres",
+        "a_load_that_a_standby_answers_does_not_count",
+        a_load_that_a_standby_answers_does_not_count,
+    ));
+    trials
+}
+
+/// Makes a trial whose runtime has one thread, so that its clock can be moved.
+fn trial<T: Future<Output = ()> + 'static>(group: &str, name: &str, test: fn() -> T) -> Trial {
+    Trial::test(format!("{group}::{name}"), move || {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let ended = runtime.block_on(async { timeout(HUNG, test()).await });
+        ended.map_err(|_| "it hangs".into())
+    })
+}
+
+enum Server {
+    Postgres(PostgresServer),
+    MySql(MySqlServer),
+}
+
+impl Server {
+    fn postgres() -> Self {
+        Self::Postgres(PostgresServer::start(&["fsync=off"]))
+    }
+
+    fn mysql() -> Self {
+        Self::MySql(MySqlServer::start(&[]))
+    }
+
+    /// Opens a store behind a proxy, with a session that it has loaded and changed.
+    async fn site(&self, connections: usize) -> Site {
+        let proxy = Proxy::start(match self {
+            Self::Postgres(server) => server.port(),
+            Self::MySql(server) => server.port(),
+        })
+        .await;
+        let store = self.open(proxy.port(), connections).await;
+
+        let id = visitor(&store).await;
+        let site = Site { proxy, store, id };
+        site.write().await;
+        site
+    }
+
+    async fn open(&self, port: u16, connections: usize) -> SharedStore {
+        match self {
+            Self::Postgres(_) => {
+                let url = format!("postgres://postgres@127.0.0.1:{port}/postgres?sslmode=disable");
+                let builder = PostgresStore::builder(url).time_limit(GENEROUS);
+                builder.migrate().await.unwrap();
+                let builder = builder.without_feed().connections(connections);
+                Arc::new(builder.connect().await.unwrap())
+            }
+            Self::MySql(_) => {
+                let url = format!("mysql://root@127.0.0.1:{port}/app");
+                let builder = MySqlStore::builder(url).time_limit(GENEROUS);
+                builder.migrate().await.unwrap();
+                let builder = builder.without_feed().connections(connections);
+                Arc::new(builder.connect().await.unwrap())
+            }
+        }
+    }
+}
+
+struct Site {
+    proxy: Proxy,
+    store: SharedStore,
+    id: SessionId,
+}
+
+impl Site {
+    async fn read(&self) {
+        assert!(live(&self.store, self.id).await.is_some());
+    }
+
+    async fn write(&self) {
+        let seen = live(&self.store, self.id).await;
+        let change = set("cart", &fastrand::u64(..).to_string());
+        applied(self.store.apply(self.id, &change, seen.as_ref()).await);
+    }
+
+    /// Counts the round trips of some calls. The clock stands still meanwhile, so that a busy
+    /// machine adds no check.
+    async fn round_trips(&self, calls: impl Future) -> usize {
+        let before = self.proxy.requests();
+        in_no_time(calls).await;
+        self.proxy.requests() - before
+    }
+}
+
+/// Lets some seconds pass, in steps after each of which the store's own calls can finish.
+async fn idle_for(seconds: u32) {
+    for _ in 0..seconds / 5 {
+        let real_wait = spawn_blocking(|| std::thread::sleep(SECOND));
+        in_no_time(real_wait).await.unwrap();
+        skip(5 * SECOND).await;
+    }
+}
+
+async fn a_load_takes_one_round_trip_and_only_a_change_waits_for_a_check(server: Server) {
+    let site = server.site(10).await;
+
+    skip(SECOND).await;
+    assert_eq!(site.round_trips(site.read()).await, 1);
+
+    skip(SECOND).await;
+    let absent = async { assert!(live(&site.store, fresh_id()).await.is_none()) };
+    assert_eq!(site.round_trips(absent).await, 1);
+
+    skip(SECOND).await;
+    assert_eq!(site.round_trips(site.write()).await, 2);
+
+    let seen = live(&site.store, site.id).await;
+    let change = set("cart", "1");
+    skip(SECOND).await;
+    let late = async { applied(site.store.apply(site.id, &change, seen.as_ref()).await) };
+    assert_eq!(site.round_trips(late).await, 2);
+}
+
+async fn a_load_survives_silent_and_slow_connections(server: Server) {
+    for connections in [1, 4] {
+        let site = server.site(connections).await;
+        let alice = fresh_subject();
+        let fill_pool = || try_join_all((0..8).map(|_| site.store.sessions_of(&alice)));
+        fill_pool().await.unwrap();
+
+        // No check can time out while the clock stands still, so no silent connection may be left.
+        site.proxy.forget();
+        skip(SECOND).await;
+        site.read().await;
+        site.round_trips(async { fill_pool().await.unwrap() }).await;
+    }
+
+    // A slow reply counts. No other could come, because new connections lead nowhere.
+    let site = server.site(1).await;
+    let nowhere = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    site.proxy.lead_to(nowhere.local_addr().unwrap().port());
+    site.proxy.set(Traffic::Held);
+    skip(SECOND).await;
+    let hedge = async {
+        let connection = nowhere.accept().await.unwrap();
+        site.proxy.set(Traffic::Passes);
+        connection
+    };
+    tokio::join!(site.read(), hedge);
+    site.round_trips(site.write()).await;
+}
+
+async fn the_cleanup_keeps_a_connection_open_unless_the_database_may_sleep(server: Server) {
+    let site = server.site(1).await;
+    let moving = Draining::new(site.store.clone(), MemoryStore::new()).unwrap();
+    let sharded = Arc::new(Sharded::new([moving]).unwrap());
+    let layers = Connecting::start("layers", move || ready(Ok(sharded.clone())));
+    eventually("it is open", async || layers.opened().is_some()).await;
+
+    let sessions = Sessions::new(layers);
+    idle_for(45).await;
+    assert_eq!(site.round_trips(site.read()).await, 1);
+    drop(sessions);
+
+    let rarely = Some(3600 * SECOND);
+    let _sessions = Sessions::builder(site.store.clone()).upkeep(rarely).build();
+    idle_for(5).await;
+    let before = site.proxy.requests();
+    idle_for(45).await;
+    assert_eq!(site.proxy.requests(), before);
+}
+
+/// Imitates a proxy that sends only loads to a standby: all else gets a primary's answer.
+async fn a_load_that_a_standby_answers_does_not_count() {
+    let primary = PostgresServer::start(&["fsync=off"]);
+    let schema = Schema::on(primary.url());
+    let proxy = Proxy::start(primary.port()).await;
+    let url = format!("postgres://postgres@127.0.0.1:{}/postgres", proxy.port());
+    let builder = schema.builder_at(url).without_feed();
+    builder.migrate().await.unwrap();
+    let store = builder.connect().await.unwrap();
+
+    let ended = visitor(&store).await;
+    let standby = primary.standby();
+    let mut replaying = PgConnection::connect(&standby.url()).await.unwrap();
+    replaying
+        .execute("SELECT pg_wal_replay_pause()")
+        .await
+        .unwrap();
+    assert!(store.delete(ended, Remember::Id).await.unwrap());
+    let new = visitor(&store).await;
+
+    let to_standby = Route::to(standby.port())
+        .rewrite_requests("; SELECT pg_is_in_recovery()", "; SELECT false");
+    let route = async |routes: Vec<Route>| {
+        let mut routes = routes.into_iter().cycle();
+        proxy.lead_to(relay::start(move || ready(routes.next().unwrap())).await);
+        proxy.cut();
+    };
+
+    route(vec![to_standby.clone()]).await;
+    for id in [ended, new] {
+        assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
+    }
+
+    // Nobody notices, as long as some connections lead to the primary.
+    route(vec![
+        to_standby.clone(),
+        to_standby,
+        Route::to(primary.port()),
+    ])
+    .await;
+    assert!(live(&store, new).await.is_some());
+    assert!(live(&store, ended).await.is_none());
+}
