@@ -32,6 +32,9 @@ async fn while_commits_hang(schema: &Schema, store: &PostgresStore) -> i64 {
         .run("ALTER SYSTEM SET synchronous_standby_names = 'gone'")
         .await;
     schema.run("SELECT pg_reload_conf()").await;
+    // Commits wait only once the checkpointer has read the setting. If the first still passed, all
+    // visitors could end up in one batch.
+    schema.run("CHECKPOINT").await;
     let is_over = Arc::new(AtomicBool::new(false));
     let visitors: Vec<_> = (0..16)
         .map(|_| {
