@@ -24,7 +24,7 @@ pub(crate) struct Briefing {
     pub(crate) present: Vec<(Peer, u64)>,
     pub(super) left: Runs,
     pub(super) barred: Runs,
-    /// `None` from release b9233adb and earlier.
+    /// `None` from Release 6 and earlier.
     pub(crate) old_copies: Option<OldCopies>,
 }
 

@@ -34,6 +34,9 @@ const UPDATE_EVERY: Duration = Duration::from_millis(100);
 const CONTACT_DOWN_EVERY: Duration = Duration::from_secs(5);
 /// The interval at which one other node is sent the latest changes.
 const GOSSIP_EVERY: Duration = Duration::from_millis(500);
+/// The time within which all gossip about a lost node has ended. A node that forgot it sooner would
+/// take that gossip for news, and spread it again.
+const GOSSIP_SETTLES: Duration = Duration::from_secs(60);
 /// The number of updates between two attempts of a node without live members to contact the others.
 const CONTACT_WHEN_ALONE: u32 = 10;
 /// The time for which a node is down before a warning is logged. The protocol's gossip that a node
@@ -92,7 +95,7 @@ impl Membership {
         let member = Member::new(mesh.local.peer.clone());
         let rng = SmallRng::seed_from_u64(getrandom::u64().unwrap_or(member.peer.incarnation));
         Self {
-            foca: Foca::new(member, config(1), rng, PostcardCodec),
+            foca: Foca::new(member, config(1, forget_after), rng, PostcardCodec),
             runtime: AccumulatingRuntime::new(),
             timers: FuturesUnordered::new(),
             warnings: FuturesUnordered::new(),
@@ -283,7 +286,7 @@ impl Membership {
         }
 
         self.size = size;
-        log_error(self.foca.set_config(config(size)));
+        log_error(self.foca.set_config(config(size, self.forget_after)));
     }
 
     fn is_live(&self, peer: &Peer) -> bool {
@@ -313,9 +316,14 @@ fn log_error(result: Result<(), foca::Error>) {
 
 /// Returns the protocol's configuration for this number of nodes. A node that does not answer is
 /// declared down after about 6 s with up to ten nodes, and a little later with more.
-fn config(size: usize) -> Config {
+fn config(size: usize, forget_after: Option<Duration>) -> Config {
     let size = u32::try_from(size).ok().and_then(NonZeroU32::new);
+    let defaults = Config::new_lan(size.unwrap_or(NonZeroU32::MIN));
     Config {
+        // From then on, the roster alone remembers a lost node.
+        remove_down_after: forget_after
+            .map(|after| after.max(GOSSIP_SETTLES))
+            .or(defaults.remove_down_after),
         periodic_announce_to_down_members: Some(PeriodicParams {
             frequency: CONTACT_DOWN_EVERY,
             // Three nodes at a time.
@@ -326,6 +334,6 @@ fn config(size: usize) -> Config {
             frequency: GOSSIP_EVERY,
             num_members: NonZeroUsize::MIN,
         }),
-        ..Config::new_lan(size.unwrap_or(NonZeroU32::MIN))
+        ..defaults
     }
 }

@@ -6,6 +6,7 @@
 //! `membership.rs` and the briefings of peers keep the list up to date, and the handshake consults
 //! it.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::SocketAddr;
 
@@ -16,8 +17,10 @@ use crate::net::{MAX_NODES, NodeName, Peer, Refusal};
 use crate::replica::Presence;
 use crate::state::Incarnation;
 
-/// The maximum number of gone and dropped nodes whose names are remembered.
+/// The maximum number of gone nodes whose names are remembered.
 const MAX_GONE: usize = 1024;
+/// The same for dropped nodes: enough for the other side of any partition.
+const MAX_DROPPED: usize = MAX_NODES;
 /// The absence from which a node is *lost*: about ten seconds.
 const LOST: u64 = 100;
 /// The absence from which the status warns of a node: about a minute.
@@ -26,8 +29,8 @@ const LONG_LOST: u64 = 600;
 const OVERDUE: u64 = 1_800;
 /// The number of lost nodes that are dialled. The others have to call when they return.
 const MAX_DIALLED: usize = 8;
-/// The number of dropped nodes that are dialled. One link reunites the sides of a partition.
-const MAX_DROPPED_DIALLED: usize = 2;
+/// The number of updates for which a dropped node is dialled in its turn: about five seconds.
+const TURN: u64 = 50;
 
 /// The latest run of each node, and its presence. Every method that changes the list returns the
 /// changes. There is no clock.
@@ -42,6 +45,8 @@ pub(crate) struct Roster {
     reached: BTreeSet<Incarnation>,
     /// Raised whenever a briefing has news.
     version: u64,
+    /// The number of calls of `set_live`.
+    updates: u64,
 }
 
 #[derive(Debug)]
@@ -50,6 +55,9 @@ struct Entry {
     presence: Presence,
     /// The number of calls of `set_live` in a row that have not found it up.
     absence: u64,
+    /// The same since its last sign of life, such as a handshake or the word of a peer. Behind a
+    /// firewall, a node can live and never be up.
+    silence: u64,
 }
 
 impl Entry {
@@ -88,6 +96,7 @@ impl Roster {
 
     /// Adds a peer that was reached a moment ago. The membership protocol decides whether it is up.
     pub(crate) fn found(&mut self, peer: &Peer) -> Vec<Change> {
+        self.heard_from(peer, 0);
         self.update(peer, None)
     }
 
@@ -98,6 +107,8 @@ impl Roster {
     /// Sets the peers that are alive according to the membership protocol, about every 100 ms. The
     /// keys are their incarnations.
     pub(crate) fn set_live(&mut self, live: &HashMap<u64, Peer>) -> Vec<Change> {
+        self.updates += 1;
+
         let mut live = live.clone();
         for Entry { peer, .. } in self.entries() {
             if self.reached.contains(&Incarnation(peer.incarnation)) {
@@ -113,10 +124,12 @@ impl Roster {
         for entry in self.nodes.values_mut() {
             if live.contains_key(&entry.peer.incarnation) {
                 entry.absence = 0;
+                entry.silence = 0;
                 continue;
             }
 
             entry.absence += 1;
+            entry.silence += 1;
             if entry.presence == Presence::Up {
                 entry.presence = Presence::Down;
                 changes.push((entry.peer.clone(), Presence::Down));
@@ -125,15 +138,15 @@ impl Roster {
         changes
     }
 
-    /// Drops the nodes that have been down for so many calls of `set_live`, unless they are spared.
+    /// Drops the nodes that were silent for so many calls of `set_live`, unless they are spared.
     pub(crate) fn drop_absent(
         &mut self,
-        absence: u64,
+        silence: u64,
         is_spared: impl Fn(&Peer) -> bool,
     ) -> Vec<Change> {
         let mut changes = Vec::new();
         for entry in self.nodes.values_mut() {
-            let is_due = entry.presence == Presence::Down && entry.absence >= absence;
+            let is_due = entry.presence == Presence::Down && entry.silence >= silence;
             if is_due && !is_spared(&entry.peer) {
                 entry.presence = Presence::Dropped;
                 changes.push((entry.peer.clone(), Presence::Dropped));
@@ -141,9 +154,16 @@ impl Roster {
         }
 
         if !changes.is_empty() {
-            self.prune();
+            self.prune(Presence::Dropped, MAX_DROPPED);
         }
         changes
+    }
+
+    /// Restarts the wait before any node is dropped.
+    pub(crate) fn postpone_drops(&mut self) {
+        for entry in self.nodes.values_mut() {
+            entry.silence = 0;
+        }
     }
 
     /// Marks a peer as gone, because it has said goodbye.
@@ -198,12 +218,14 @@ impl Roster {
             if self.presence(peer) == Presence::Dropped && *absence >= LOST {
                 continue;
             }
+            self.heard_from(peer, *absence);
             if self.is_present(&peer.node) || self.admit(peer).is_err() {
                 continue;
             }
             changes.extend(self.update(peer, None));
             if let Some(entry) = self.nodes.get_mut(&peer.node) {
                 entry.absence = *absence;
+                entry.silence = *absence;
             }
         }
         changes
@@ -235,10 +257,10 @@ impl Roster {
         self.entries().map(|entry| (&entry.peer, entry.presence))
     }
 
-    /// Returns the nodes that have been down for about a minute or more.
-    pub(crate) fn long_lost(&self) -> impl Iterator<Item = &Peer> {
-        let lost = self.entries().filter(|entry| entry.absence >= LONG_LOST);
-        lost.map(|entry| &entry.peer)
+    /// Returns true if this run has been down for about a minute or more.
+    pub(crate) fn is_long_lost(&self, peer: &Peer) -> bool {
+        self.entry_of(peer)
+            .is_some_and(|entry| entry.absence >= LONG_LOST)
     }
 
     /// Returns the runs that have been down for minutes.
@@ -267,16 +289,21 @@ impl Roster {
         last.map(|entry| &entry.peer)
     }
 
-    /// Returns the nodes that are not gone, except for those that were lost longest ago.
+    /// Returns the nodes that are up or down, except for those that were lost longest ago. One link
+    /// reunites a partition, so of the dropped nodes it returns the latest, and the rest in turn.
     pub(crate) fn dialled(&self) -> impl Iterator<Item = &Peer> {
         let mut entries: Vec<_> = self.admitted().collect();
         entries.sort_by_key(|entry| entry.absence);
-        let (mut present, mut dropped): (Vec<_>, Vec<_>) =
+        let (mut present, dropped): (Vec<_>, Vec<_>) =
             entries.into_iter().partition(|entry| entry.is_present());
 
         present.truncate(present.partition_point(|entry| entry.absence < LOST) + MAX_DIALLED);
-        dropped.truncate(MAX_DROPPED_DIALLED);
-        present.into_iter().chain(dropped).map(|entry| &entry.peer)
+        if let Some((latest, rest)) = dropped.split_first() {
+            let turn = usize::try_from(self.updates / TURN).unwrap_or_default();
+            present.push(latest);
+            present.extend(rest.get(turn % rest.len().max(1)));
+        }
+        present.into_iter().map(|entry| &entry.peer)
     }
 
     /// Returns the addresses of the nodes that are [dialled](Self::dialled).
@@ -298,6 +325,15 @@ impl Roster {
     fn entry_of(&self, peer: &Peer) -> Option<&Entry> {
         let entry = self.nodes.get(&peer.node);
         entry.filter(|entry| entry.peer.incarnation == peer.incarnation)
+    }
+
+    /// Notes that a run has shown a sign of life, so many calls of `set_live` ago.
+    fn heard_from(&mut self, peer: &Peer, ago: u64) {
+        if let Some(entry) = self.nodes.get_mut(&peer.node)
+            && entry.peer.incarnation == peer.incarnation
+        {
+            entry.silence = entry.silence.min(ago);
+        }
     }
 
     fn is_present(&self, node: &NodeName) -> bool {
@@ -353,6 +389,7 @@ impl Roster {
             peer: peer.clone(),
             presence,
             absence: 0,
+            silence: 0,
         };
         self.nodes.insert(peer.node.clone(), entry);
         self.version += 1;
@@ -381,23 +418,28 @@ impl Roster {
             }
         }
 
-        self.prune();
+        self.prune(Presence::Gone, MAX_GONE);
         self.version += 1;
         changes
     }
 
-    /// Removes the oldest gone and dropped nodes if there are too many.
-    fn prune(&mut self) {
-        let mut gone: Vec<_> = self
+    /// Removes the nodes with this presence that have been absent longest, until `max` are left.
+    fn prune(&mut self, presence: Presence, max: usize) {
+        let mut former: Vec<_> = self
             .nodes
             .values()
-            .filter(|entry| !entry.is_present())
-            .map(|entry| (entry.peer.started_at(), entry.peer.node.clone()))
+            .filter(|entry| entry.presence == presence)
+            .map(|entry| {
+                (
+                    entry.absence,
+                    Reverse(entry.peer.started_at()),
+                    entry.peer.node.clone(),
+                )
+            })
             .collect();
-        gone.sort_unstable();
+        former.sort_unstable();
 
-        let surplus = gone.len().saturating_sub(MAX_GONE);
-        for (_, node) in gone.into_iter().take(surplus) {
+        for (.., node) in former.into_iter().skip(max) {
             self.nodes.remove(&node);
         }
     }

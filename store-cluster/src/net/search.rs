@@ -4,7 +4,7 @@
 //! must refuse the call, since it would call back otherwise, and be taken for a new member.
 //!
 //! The fields are encoded in their order, as in the handshake. Each list of addresses follows one
-//! byte with its length. Release b9233adb and earlier send only the first.
+//! byte with its length. Release 6 and earlier send only the first.
 
 use std::net::SocketAddr;
 

@@ -234,6 +234,11 @@ impl Node {
         let mut roster = self.roster.lock();
         roster.set_reached(replica.reached());
         replica.set_overdue(&roster.overdue());
+
+        // A node that hears from nobody must not conclude that the others are lost.
+        if replica.is_isolated() {
+            roster.postpone_drops();
+        }
     }
 
     /// Updates the state of a peer according to the membership.

@@ -7,7 +7,7 @@ use session_core::Timestamp;
 
 use super::driver::Node;
 use crate::net::{Peer, ticks};
-use crate::replica::Presence;
+use crate::replica::{Member, Presence, Replica};
 use crate::state::Incarnation;
 
 /// The interval at which the log is brought up to date with the warnings.
@@ -60,7 +60,7 @@ impl Node {
                     is_up: presence == Presence::Up,
                     is_linked: link.is_some(),
                     is_ready: link.is_some() && member.is_some_and(|member| member.is_ready),
-                    is_stalled: member.is_some_and(|member| member.is_stalled),
+                    is_stalled: presence == Presence::Up && member.is_some_and(Member::is_stalled),
                     wire_version: link.map(|link| link.protocol.version),
                     lag: replica.last_seq().saturating_sub(acked.unwrap_or_default()),
                 }
@@ -92,17 +92,26 @@ impl Node {
             warnings.push(warning.to_owned());
         }
 
-        for MemberStatus { node, .. } in self.members().iter().filter(|member| member.is_stalled) {
-            warnings.push(format!(
-                "node {node} is alive, but its changes do not arrive directly: check the network between the two"
-            ));
-        }
-        for Peer { node, .. } in self.roster.lock().long_lost() {
-            warnings.push(format!(
-                "node {node} has been unreachable for more than a minute"
-            ));
-        }
+        warnings.extend(self.step(|replica, _, _| self.warnings_of_members(replica)));
         warnings
+    }
+
+    fn warnings_of_members(&self, replica: &Replica) -> Vec<String> {
+        let roster = self.roster.lock();
+        let warning = |(peer, presence): (&Peer, Presence)| {
+            let member = replica.members.get(&Incarnation(peer.incarnation));
+            let problem = if roster.is_long_lost(peer) {
+                "has been unreachable for more than a minute"
+            } else if !member?.is_stalled() {
+                return None;
+            } else if presence == Presence::Up {
+                "is alive, but its changes do not arrive directly: check the network between the two"
+            } else {
+                "is unreachable, and had no working link before: check the network between the two"
+            };
+            Some(format!("node {} {problem}", peer.node))
+        };
+        roster.present().filter_map(warning).collect()
     }
 
     /// Logs each warning when it appears, and when it ends.

@@ -4,6 +4,8 @@
 //! states for a peer that is further behind, and a *status* says which operations its sender has.
 //! `sync.rs` handles all three when they arrive.
 
+use std::time::Duration;
+
 use super::Replica;
 use super::clock::{HybridClock, Now};
 use super::effect::Effects;
@@ -68,7 +70,7 @@ impl Replica {
         member.received = number;
         if let Message::Push { .. } | Message::SyncData { .. } | Message::SyncDone { .. } = message
         {
-            member.waiting_since = None;
+            member.waited = Duration::ZERO;
         }
 
         match message {

@@ -10,6 +10,9 @@ use std::time::Duration;
 use super::link::Link;
 use crate::state::VersionVector;
 
+/// The time after which a live peer whose operations do not arrive is reported.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
+
 /// The state of a peer according to the membership protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Presence {
@@ -38,10 +41,8 @@ pub(crate) struct Member {
     pub(crate) reports: Reports,
     /// The buckets of sessions whose digests differed at the last comparison: see `verify.rs`.
     pub(crate) differed: BTreeSet<u16>,
-    /// The uptime since which this node has waited in vain for the peer's operations.
-    pub(crate) waiting_since: Option<Duration>,
-    /// True if that has lasted for long: see `relay.rs`.
-    pub(crate) is_stalled: bool,
+    /// The time for which this node has waited in vain for the peer's operations while it lived.
+    pub(crate) waited: Duration,
     /// True if it has been down for minutes: see `lookup.rs`.
     pub(crate) is_overdue: bool,
     /// The time at which it was last alive, if that is known: see `horizon.rs`.
@@ -49,6 +50,11 @@ pub(crate) struct Member {
 }
 
 impl Member {
+    /// Returns true if this node has waited long for the peer's operations: see `relay.rs`.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.waited > STALLED_AFTER
+    }
+
     /// Returns true if the peer has said that it is still fetching sessions. It acknowledges
     /// nothing before it has all of them.
     pub(crate) fn is_fetching(&self) -> bool {

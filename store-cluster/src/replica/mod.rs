@@ -280,7 +280,7 @@ impl Replica {
         if now.uptime >= self.timers.gossip + GOSSIP_EVERY {
             self.timers.gossip = now.uptime;
             self.update_stability(now);
-            self.watch_for_stalls(now);
+            self.watch_for_stalls();
             self.gossip(now, effects);
         }
 

@@ -7,16 +7,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::Replica;
-use super::clock::Now;
 use super::effect::{Effect, Effects};
 use super::link::Scan;
 use super::member::{Member, Presence};
+use super::{GOSSIP_EVERY, Replica};
 use crate::state::{Incarnation, VersionVector};
 use crate::wire::{LEVEL_2, Message};
-
-/// The time after which a live peer whose operations do not arrive is reported.
-const STALLED_AFTER: Duration = Duration::from_secs(10);
 
 /// The state of relaying on the link to one peer.
 #[derive(Debug, Default)]
@@ -171,24 +167,29 @@ impl Replica {
         }
     }
 
-    /// Notes since when each live member has had no link, or operations that this node lacks. Any
-    /// operations that arrive from it reset that time.
-    pub(super) fn watch_for_stalls(&mut self, now: Now) {
-        let is_waiting = |(peer, member): (&Incarnation, &Member)| {
+    /// Adds up the time for which each live member has had no link, or operations that this node
+    /// lacks. Any operations that arrive from it reset that time. Being down only stops it, or a
+    /// member whose relay comes and goes would never be reported.
+    pub(super) fn watch_for_stalls(&mut self) {
+        let members = self.members.iter();
+        let alive: Vec<_> = members
+            .map(|(peer, member)| self.is_alive(*peer, member))
+            .collect();
+
+        for (member, is_alive) in self.members.values_mut().zip(alive) {
             let has_status = member
                 .link
                 .as_ref()
                 .is_some_and(|link| link.cursor.is_some());
             let mut acked = member.acked.iter();
             let is_ahead = acked.any(|(origin, seq)| self.known.get(origin).unwrap_or(&0) < seq);
-            self.is_ready && self.is_alive(*peer, member) && (!has_status || is_ahead)
-        };
-        let waiting: Vec<_> = self.members.iter().map(is_waiting).collect();
+            let is_waiting = self.is_ready && (!has_status || is_ahead);
 
-        for (member, is_waiting) in self.members.values_mut().zip(waiting) {
-            let since = member.waiting_since.unwrap_or(now.uptime);
-            member.waiting_since = is_waiting.then_some(since);
-            member.is_stalled = is_waiting && now.uptime >= since + STALLED_AFTER;
+            if !is_waiting {
+                member.waited = Duration::ZERO;
+            } else if is_alive {
+                member.waited += GOSSIP_EVERY;
+            }
         }
     }
 
@@ -198,6 +199,6 @@ impl Replica {
         let mut sources = members
             .filter(|(peer, member)| self.is_alive(**peer, member) && !member.is_fetching())
             .peekable();
-        sources.peek().is_some() && sources.all(|(_, member)| member.is_stalled)
+        sources.peek().is_some() && sources.all(|(_, member)| member.is_stalled())
     }
 }

@@ -180,3 +180,35 @@ fn a_node_that_a_relay_reaches_is_not_forgotten() {
     assert_eq!(roster.set_live(&live(&[])), [(one.clone(), Presence::Up)]);
     assert_eq!(roster.forget(&one.node), []);
 }
+
+#[test]
+fn a_node_that_still_shakes_hands_is_not_dropped() {
+    let mut roster = Roster::default();
+    let one = peer("one", 1, 10);
+    for _ in 0..LONG_LOST {
+        roster.found(&one);
+        roster.set_live(&live(&[]));
+        assert_eq!(roster.drop_absent(LOST, |_| false), []);
+    }
+    assert!(roster.is_long_lost(&one));
+}
+
+#[test]
+fn only_the_latest_dropped_nodes_are_remembered_and_two_are_dialled_at_a_time() {
+    let mut roster = Roster::default();
+    for number in 0..200 {
+        // The latest losses are the oldest runs, as on the other side of a partition.
+        roster.found(&peer(&format!("n{number}"), number, 1_000 - number));
+        roster.set_live(&live(&[]));
+        roster.drop_absent(1, |_| false);
+    }
+    assert_eq!(roster.nodes.len(), MAX_DROPPED);
+
+    let mut dialled = BTreeSet::new();
+    for _ in 0..TURN * MAX_DROPPED as u64 {
+        roster.set_live(&live(&[]));
+        assert_eq!(roster.dialled().count(), 2);
+        dialled.extend(roster.dialled().map(|peer| peer.incarnation));
+    }
+    assert_eq!(dialled, (0..200).rev().take(MAX_DROPPED).collect());
+}

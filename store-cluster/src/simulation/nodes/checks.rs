@@ -77,6 +77,18 @@ impl World {
         self.network.lock().narrow.contains(&addr)
     }
 
+    /// Returns the nodes that a node's packets can reach, directly or through a third.
+    fn reached_from(&self, at: usize) -> Vec<usize> {
+        let mut healthy = self.serving();
+        healthy.retain(|machine| !self.is_narrow(*machine));
+        let mut reached = healthy.clone();
+        reached.retain(|to| {
+            let relays = |via: &usize| self.have_path(at, *via) && self.have_path(*via, *to);
+            healthy.iter().any(relays)
+        });
+        reached
+    }
+
     /// Checks that a sign-out is confirmed if all nodes can be reached, directly or through a
     /// third, and that none of those that can is among the `holders` of a confirmed one.
     pub(super) fn check_sign_out(
@@ -85,14 +97,7 @@ impl World {
         holders: &[usize],
         is_confirmed: bool,
     ) -> Verdict {
-        let mut healthy = self.serving();
-        healthy.retain(|machine| !self.is_narrow(*machine));
-        let mut reached = healthy.clone();
-        reached.retain(|to| {
-            let relays = |via: &usize| self.have_path(at, *via) && self.have_path(*via, *to);
-            healthy.iter().any(relays)
-        });
-
+        let reached = self.reached_from(at);
         let name = &self.machines[at].name;
         if !is_confirmed && reached.len() == self.members.len() {
             return Err(format!("{name} reaches all, and confirms no sign-out"));
@@ -163,11 +168,14 @@ impl World {
     fn check_no_false_alarm(&self, machine: usize) -> Verdict {
         let name = &self.machines[machine].name;
         let members = self.inspect(machine, ClusterStore::members);
-        if let Some(member) = members.iter().find(|peer| peer.is_stalled && !peer.is_up) {
-            return Err(format!(
-                "{name} knows that {} lives, and reports it as lost",
-                member.node
-            ));
+        for other in self.reached_from(machine) {
+            let other = &self.machines[other].name;
+            let is_lost = members
+                .iter()
+                .any(|peer| peer.node == *other && !peer.is_up);
+            if is_lost && !self.is_narrow(machine) {
+                return Err(format!("{name} reaches {other}, and reports it as lost"));
+            }
         }
 
         let is_right = self.machines[machine].clock.offset() == 0 && !self.have_clocks_conspired;

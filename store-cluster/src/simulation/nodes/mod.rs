@@ -165,6 +165,10 @@ fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
         &[(Event::BreakLink(Outage::Drops), 0)],
         &[(Event::BreakLink(Outage::Rejects), 0)],
         &[(Event::LoseLargePackets, 1)],
+        &[
+            (Event::BreakLink(Outage::Rejects), 0),
+            (Event::LoseLargePackets, 1),
+        ],
         &[(Event::BootWithClock(MINUTES), 2)],
         &[(Event::BootWithClock(YEARS), 2)],
         &[(Event::BootWithAllClocks(MINUTES), 2)],
@@ -176,6 +180,14 @@ fn no_fault_loses_a_session_or_undoes_an_end_in_the_known_stories() {
         &[(ahead, 0), (ahead, 1)],
         &[(Event::Suspend(Lasts::Long), 2), update],
         &[(Event::BreakLink(Outage::Rejects), 0)],
+        &[
+            (Event::BreakLink(Outage::Rejects), 0),
+            (Event::LoseLargePackets, 2),
+        ],
+        &[
+            (Event::LoseLargePackets, 0),
+            (Event::BreakLink(Outage::Rejects), 0),
+        ],
         &[(Event::Crashes(20), 0)],
     ];
     let three_against_three = Story {
@@ -234,10 +246,9 @@ fn a_cluster_survives_every_pair_of_events() {
 
     let count = usize::try_from(sample_size("CLUSTER_PAIRS", PAIRS)).unwrap();
     let sample = pairs.iter().step_by(pairs.len().div_ceil(count.max(1)));
-    let stories = sample
-        .map(|pair| Story::on_three(pair))
-        .zip([false, true].into_iter().cycle());
-    play_all(stories.map(|(story, forgets)| story.forgetting(forgets)));
+    let with_and_without_forget_after =
+        |pair: &[_; 2]| [true, false].map(|forgets| Story::on_three(pair).forgetting(forgets));
+    play_all(sample.flat_map(with_and_without_forget_after));
 }
 
 #[test]
