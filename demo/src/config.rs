@@ -39,6 +39,7 @@ pub struct Config {
     ///   wait=TIME          the search for nodes before starting empty (5s)
     ///   expect=NUMBER      the number of nodes that start empty together
     ///   memory=SIZE        for sessions, as in 200MiB (half the container's limit)
+    ///   forget_after=TIME  the wait for a lost node (until it is forgotten)
     #[arg(
         long,
         value_name = "URL",

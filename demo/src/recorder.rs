@@ -1,6 +1,7 @@
 //! The recorder of all metrics, for Prometheus.
 
 use std::sync::OnceLock;
+use std::thread;
 use std::time::Duration;
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
@@ -14,6 +15,10 @@ const BUCKETS: [f64; 10] = [
 /// The time after which a gauge that is no longer set disappears, such as those of a cluster node
 /// that was forgotten.
 const GAUGE_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The time between two renderings that nobody reads. Only a rendering frees old gauges and the
+/// samples of histograms, so a server that nobody scrapes would grow without bound.
+const DRAIN_EVERY: Duration = Duration::from_secs(60);
 
 /// Returns the recorder of this process, and installs it the first time.
 pub(crate) fn install() -> &'static PrometheusHandle {
@@ -29,6 +34,14 @@ pub(crate) fn install() -> &'static PrometheusHandle {
         let handle = recorder.handle();
         // Fails only if the program that embeds the application has installed another recorder.
         let _ = metrics::set_global_recorder(recorder);
+
+        let unread = handle.clone();
+        thread::spawn(move || {
+            loop {
+                thread::sleep(DRAIN_EVERY);
+                unread.render();
+            }
+        });
         handle
     })
 }
