@@ -20,6 +20,8 @@ pub(super) const LATE_READ: &str = "read, quiet for 45 s";
 
 /// The number of servers of each site. They share a pause, and each yields one time after it.
 const SERVERS: usize = 5;
+/// The number of pauses of each kind. What happens in one, such as a vacuum, affects all servers.
+const ROUNDS: usize = 3;
 
 /// Returns the times of each site.
 pub(super) async fn compare(
@@ -28,16 +30,14 @@ pub(super) async fn compare(
     length: HttpLength,
     seed: u64,
 ) -> Vec<Times> {
-    // New servers, so that no cleanup falls into the long pause.
     let start = |site| join_all((0..SERVERS).map(move |_| Visitor::on_new_server(site, setup)));
     let mut visitors = join_all(sites.iter().copied().map(start)).await;
 
-    let mut pages = Vec::new();
+    let rounds = length.visits.min(ROUNDS);
+    let mut pages = [(1, READ, "/read"), (1, WRITE, "/count")].repeat(rounds);
     if length.pauses {
-        pages.push((45, LATE_READ, "/read"));
+        pages.extend([(45, LATE_READ, "/read")].repeat(rounds));
     }
-    pages
-        .extend([(1, READ, "/read"), (1, WRITE, "/count")].repeat(length.visits.div_ceil(SERVERS)));
 
     let mut times = vec![Times::new(); sites.len()];
     for ((pause, page, route), round) in pages.into_iter().zip(0..) {
