@@ -7,11 +7,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use fastrand::Rng;
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use session_core::store::{ClockSource, Freshness, SessionId, SharedStore, StoreError};
 use session_core::{LimitPolicy, ManualClock};
 use test_intercept::{Intercept, Interceptor, Verb};
 use tokio::sync::RwLock;
 use tokio::task::yield_now;
+use tokio::time::sleep;
 
 use crate::call::{Call, Plan, now};
 use crate::counts::Counts;
@@ -104,9 +106,13 @@ async fn history(under: &UnderTest, schedule: Schedule, seed: u64) -> (Oracle, V
         .map(|number| {
             let task_calls = script.task_calls();
             let pauses = script.fixture.world.rng.u64(..);
-            let handle = &under.handles[number % under.handles.len()];
+            let mut handle = Arc::clone(&under.handles[number % under.handles.len()]);
+            if !matches!(facts.clock, ClockSource::Process(_)) {
+                let late = LateLoads(Mutex::new(Rng::with_seed(pauses)));
+                handle = Arc::new(Intercept::new(handle, late));
+            }
             let store: SharedStore = Arc::new(Intercept::new(
-                Intercept::new(Arc::clone(handle), steps.clone()),
+                Intercept::new(handle, steps.clone()),
                 test_intercept::Script::yielding(pauses),
             ));
             let (recorder, clock) = (Arc::clone(&recorder), clock.cloned());
@@ -145,6 +151,26 @@ impl Interceptor<SharedStore> for Steps {
         C: Future<Output = Result<T, StoreError>> + Send,
     {
         let _step = self.under_way.read().await;
+        call.await
+    }
+}
+
+/// Delays half of the loads on their way to a server, by 1 to 64 ms. A load takes one round trip
+/// and a transaction several, so otherwise it would hardly ever arrive near a commit.
+#[derive(Debug)]
+struct LateLoads(Mutex<Rng>);
+
+#[async_trait]
+impl Interceptor<SharedStore> for LateLoads {
+    async fn around<T, C>(&self, verb: Verb, call: C) -> Result<T, StoreError>
+    where
+        T: Send,
+        C: Future<Output = Result<T, StoreError>> + Send,
+    {
+        if matches!(verb, Verb::Load) && self.0.lock().bool() {
+            let millis = 1 << self.0.lock().u32(..=6);
+            sleep(Duration::from_millis(millis)).await;
+        }
         call.await
     }
 }
