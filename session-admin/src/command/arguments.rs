@@ -104,7 +104,7 @@ pub(super) enum Action {
     },
     /// Removes a failed node that will not come back from a cluster node's list of members
     ///
-    /// Run it against each remaining node: --store app:PATH.
+    /// Run it against any remaining node, which tells the others: --store app:PATH.
     Forget {
         /// The name of the node that failed
         node: String,
