@@ -72,8 +72,8 @@ impl<D: Driver> Lease<D> {
         matches!(&self.held, Some((connection, _)) if connection.role == Role::ReadOnly)
     }
 
-    /// Returns `false` while a [load](Pool::load) has yet to check the connection. It
-    /// is then closed at the end of the lease, whatever [`release`](Self::release) says.
+    /// Returns `false` while a [load](Pool::load) has yet to check the connection. An unchecked
+    /// one is closed at the end of the lease, whatever [`release`](Self::release) says.
     #[must_use]
     pub fn is_checked(&self) -> bool {
         matches!(&self.held, Some((connection, _)) if connection.is_checked)

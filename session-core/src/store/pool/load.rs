@@ -19,7 +19,7 @@ impl<D: Driver> Pool<D> {
     ///
     /// # Errors
     ///
-    /// That of `send` on a checked connection, or the driver's if no connection is open.
+    /// The error of `send` on a checked connection, or the driver's if no connection is open.
     pub async fn load<T, E, F>(&self, send: impl Fn(Lease<D>) -> F) -> Result<T, E>
     where
         E: From<StoreError>,
