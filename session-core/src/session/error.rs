@@ -48,7 +48,10 @@ pub enum SessionError {
     Ended,
     /// The response is already on its way: it is too late for a change that needs a cookie or waits
     /// for the commit.
-    #[error("the session was already committed: the response is on its way")]
+    #[error(
+        "the session was already committed: the response is on its way. In a WebSocket or a \
+         stream, write with `update`"
+    )]
     Committed,
     /// Other requests kept changing the session, or its cookie was already renewed.
     #[error("other requests kept changing the session")]
@@ -77,7 +80,8 @@ pub enum SessionError {
         /// The header that is missing or names another origin, and the option for this case.
         detail: &'static str,
     },
-    /// The form was made for another user, who was signed in before the current one.
+    /// The form was made for another user, who was signed in before the current one. Or a
+    /// concurrent call of the same request has signed somebody else in.
     #[error("somebody else has signed in since the page was made")]
     AnotherUser,
     /// The ticket is too old, or the user has been signed out since the sign-in began, is banned,

@@ -21,9 +21,8 @@ impl SessionHandle {
     #[doc(hidden)]
     pub async fn sign_out_others_and_revoke(&self) -> Result<(), SessionError> {
         self.refuse_prefetch()?;
-        self.authenticate_for_sign_out().await?;
 
-        self.run_uncancellable(|session| async move {
+        self.run_as_user(self.authenticate_for_sign_out(), |session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             session
                 .end_others_and_revoke(&subject, &live, Change::new())

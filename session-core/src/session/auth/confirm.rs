@@ -173,15 +173,15 @@ impl SessionHandle {
         factor: &'static str,
     ) -> Result<(), SessionError> {
         self.reauthenticate().await?;
-        let current = self
-            .current_user()
-            .await?
-            .ok_or(SessionError::NotSignedIn)?;
-        if current.digest != verified.digest {
-            return Err(SessionError::AnotherUser);
-        }
+        let check = async {
+            match self.current_user().await? {
+                Some(current) if current.digest == verified.digest => Ok(()),
+                Some(_) => Err(SessionError::AnotherUser),
+                None => Err(SessionError::NotSignedIn),
+            }
+        };
 
-        self.run_uncancellable(move |session| async move {
+        self.run_as_user(check, move |session| async move {
             let sessions = session.sessions();
             let (_, live) = session.signed_in_as_self()?;
 

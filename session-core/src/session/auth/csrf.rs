@@ -32,19 +32,26 @@ impl SessionHandle {
     /// As [`SessionHandle::insert`].
     #[doc(alias = "CSRF token", alias = "xsrf", alias = "anti-forgery")]
     pub async fn csrf_token(&self) -> Result<String, SessionError> {
-        if let Some(text) = self.text(CSRF).await? {
-            return decode(CSRF, &text);
-        }
+        self.load().await?;
 
-        let token = new_token(self.stored_subject().await?.as_deref());
-        let (name, text) = reserved::entry(CSRF, &token)?;
-        self.edit(|pending| pending.set(name, text)).await?;
-        Ok(token)
+        // In one step, so that two tasks get the same token.
+        self.state(|state| {
+            if let Some(text) = state.text(CSRF) {
+                return decode(CSRF, text);
+            }
+
+            let token = new_token(state.subject());
+            let (name, text) = reserved::entry(CSRF, &token)?;
+            state.try_edit(|pending| pending.set(name, text))?;
+            Ok(token)
+        })
     }
 
     /// Returns `true` if `token`, which the request carried in a header or a form, is the session's
     /// CSRF token. The comparison takes constant time. With the right token, a request whose origin
     /// was [`RequestOrigin::Unproven`] counts as the application's own.
+    ///
+    /// It refuses nothing. For that, call [`require_same_origin`](Self::require_same_origin).
     ///
     /// ```
     /// # test_example::visitor(async |session| {
@@ -57,7 +64,6 @@ impl SessionHandle {
     /// # Errors
     ///
     /// The store's failure to load.
-    #[doc(alias = "verify_csrf_token")]
     pub async fn is_csrf_token(&self, token: &str) -> Result<bool, SessionError> {
         let text = match self.unproven_session().await? {
             Some(unproven) => unproven.record.get(CSRF).map(str::to_owned),
@@ -114,7 +120,7 @@ impl SessionHandle {
     ///
     /// [`SessionError::CrossOrigin`], which says what is missing; [`SessionError::AnotherUser`];
     /// the store's failure to load.
-    #[doc(alias = "CSRF protection")]
+    #[doc(alias = "CSRF protection", alias = "verify_csrf_token")]
     pub async fn require_same_origin(&self, csrf_token: Option<&str>) -> Result<(), SessionError> {
         if let Some(token) = csrf_token
             && self.is_for_another_user(token).await?
@@ -154,7 +160,7 @@ impl SessionHandle {
     /// The subject as the session has it. A CSRF token grants nothing, so the user is not loaded.
     async fn stored_subject(&self) -> Result<Option<String>, SessionError> {
         self.load().await?;
-        Ok(self.state(|state| state.subject().map(str::to_owned)))
+        Ok(self.loaded_subject())
     }
 
     /// The session that the request would have with a proof of its device's key. The page has its

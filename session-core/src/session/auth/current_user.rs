@@ -13,6 +13,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use serde::{Deserialize, Serialize};
 
 use super::hook::database_error;
@@ -188,11 +189,12 @@ impl SessionHandle {
     /// `load`.
     pub(crate) async fn authenticate(&self) -> Result<(), SessionError> {
         self.load().await?;
-        match self.sessions().shared.users {
-            // Boxed, so that the futures of handlers stay small.
-            Some(_) => Box::pin(self.check_once()).await,
-            None => Ok(()),
+        if self.sessions().shared.users.is_none() || !self.state(|state| state.needs_user_check()) {
+            return Ok(());
         }
+
+        let check = self.clone().check_once().boxed();
+        self.opened().loading.run(check).await
     }
 
     /// Like [`authenticate`](Self::authenticate), but trusts nothing that was loaded earlier: the
@@ -212,8 +214,7 @@ impl SessionHandle {
     }
 
     /// Checks the session's users, unless this request already has the result for this session.
-    async fn check_once(&self) -> Result<(), SessionError> {
-        let _one_at_a_time = self.opened().loading.acquire().await;
+    async fn check_once(self) -> Result<(), SessionError> {
         let (live, known) = self.state(|state| (state.live().cloned(), state.users.checked));
         let Some(live) = live.filter(|live| live.subject().is_some()) else {
             return Ok(());

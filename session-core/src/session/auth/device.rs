@@ -211,9 +211,7 @@ impl SessionHandle {
     /// store's failure.
     #[doc(hidden)]
     pub async fn keep_listed(&self) -> Result<(), SessionError> {
-        self.authenticate().await?;
-
-        self.run_uncancellable(|session| async move {
+        self.run_as_user(self.authenticate(), |session| async move {
             let (_, live) = session.signed_in_as_self()?;
             // The commit records a cookie that the client has presented.
             if live.presented.is_some() || live.record.was_presented() {
@@ -255,33 +253,35 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_device(&self, id: SessionId) -> Result<bool, SessionError> {
         self.refuse_prefetch()?;
-        self.authenticate_for_sign_out().await?;
 
-        self.run_uncancellable(move |session| async move {
-            let (subject, live) = session.signed_in_as_self()?;
-            let loaded = session.sessions().load_unchecked(id).await?;
-            let LoadOutcome::Live(record) = loaded else {
-                return Ok(false);
-            };
-            if record.subject() != Some(subject.as_str()) {
-                return Ok(false);
-            }
+        self.run_as_user(
+            self.authenticate_for_sign_out(),
+            move |session| async move {
+                let (subject, live) = session.signed_in_as_self()?;
+                let loaded = session.sessions().load_unchecked(id).await?;
+                let LoadOutcome::Live(record) = loaded else {
+                    return Ok(false);
+                };
+                if record.subject() != Some(subject.as_str()) {
+                    return Ok(false);
+                }
 
-            let sessions = session.sessions();
-            let own = sessions.own_session().await;
+                let sessions = session.sessions();
+                let own = sessions.own_session().await;
 
-            // A browser whose sign-in got no response finds that session listed beside its own.
-            // Ending the whole chain would sign this browser out.
-            let cause = EndCause::SignOutOthers;
-            let ended = if record.predecessor() == Some(live.id) && !record.was_presented() {
-                sessions.end(id, cause, Some(&record)).await?
-            } else {
-                sessions.end_chain(id, &record, cause).await?
-            };
+                // A browser whose sign-in got no response finds that session listed beside its own.
+                // Ending the whole chain would sign this browser out.
+                let cause = EndCause::SignOutOthers;
+                let ended = if record.predecessor() == Some(live.id) && !record.was_presented() {
+                    sessions.end(id, cause, Some(&record)).await?
+                } else {
+                    sessions.end_chain(id, &record, cause).await?
+                };
 
-            own.leave_if_among(&[id]);
-            Ok(ended)
-        })
+                own.leave_if_among(&[id]);
+                Ok(ended)
+            },
+        )
         .await
     }
 }

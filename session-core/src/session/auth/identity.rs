@@ -57,7 +57,38 @@ impl SessionHandle {
     /// As [`SessionHandle::identity`].
     pub async fn subject(&self) -> Result<Option<String>, SessionError> {
         self.authenticate().await?;
-        Ok(self.state(|state| state.subject().map(str::to_owned)))
+        Ok(self.loaded_subject())
+    }
+
+    /// Awaits `check`, and then runs `work` as an immediate operation for the user who was checked.
+    /// It is refused if a concurrent call has given the request another user meanwhile.
+    pub(crate) async fn run_as_user<T, F>(
+        &self,
+        check: impl Future<Output = Result<(), SessionError>>,
+        work: impl FnOnce(Self) -> F + Send + 'static,
+    ) -> Result<T, SessionError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, SessionError>> + Send,
+    {
+        // If the session is loaded, the handler may have made a check of its own.
+        let before = self.loaded_subject();
+        check.await?;
+        let checked = before.or_else(|| self.loaded_subject());
+
+        self.run_uncancellable(|session| async move {
+            let current = session.loaded_subject();
+            if current.is_some() && current != checked {
+                return Err(SessionError::AnotherUser);
+            }
+            work(session).await
+        })
+        .await
+    }
+
+    /// Returns the subject as already loaded. It does not call `authenticate`.
+    pub(super) fn loaded_subject(&self) -> Option<String> {
+        self.state(|state| state.subject().map(str::to_owned))
     }
 
     /// Returns the user and the session as already loaded. It does not call `authenticate`.

@@ -21,7 +21,8 @@ use crate::store::{Change, Consistency, ErrorKind, LoadOutcome};
 /// # Sign out
 impl SessionHandle {
     /// Signs out: ends the session immediately. Pending edits are dropped, and a later write in the
-    /// same request begins a new session. Does nothing if there is no session.
+    /// same request begins a new session. So [flash](Self::flash) "Signed out." after this call,
+    /// not before. Does nothing if there is no session.
     ///
     /// During an [impersonation](SessionHandle::act_as), the impersonator is signed out.
     ///
@@ -204,9 +205,8 @@ impl SessionHandle {
     #[doc(alias = "logout_other_devices")]
     pub async fn sign_out_others(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
-        self.authenticate_for_sign_out().await?;
 
-        self.run_uncancellable(|session| async move {
+        self.run_as_user(self.authenticate_for_sign_out(), |session| async move {
             let (subject, live) = session.signed_in_as_self()?;
 
             // The renewal comes first, because it refuses a cookie that was replaced: its holder
@@ -290,9 +290,8 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`]; [`SessionError::Acting`]; the store's failure.
     pub async fn sign_out_everywhere(&self) -> Result<usize, SessionError> {
         self.refuse_prefetch()?;
-        self.authenticate_for_sign_out().await?;
 
-        self.run_uncancellable(|session| async move {
+        self.run_as_user(self.authenticate_for_sign_out(), |session| async move {
             let (subject, live) = session.signed_in_as_self()?;
             let sessions = session.sessions();
             let ended = sessions.revoke(&subject, None).await?;

@@ -37,6 +37,8 @@ impl SessionHandle {
 
         let idle = (!matches!(expiry, Expiry::At(_))).then_some(life);
         self.run_uncancellable(move |session| async move {
+            // Another call may have renewed the secret by now.
+            let live = session.loaded()?;
             session.set_idle(&live, idle).await?;
             session
                 .set_persistence(&live, expiry.outlives_browser())

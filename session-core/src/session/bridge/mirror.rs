@@ -134,10 +134,13 @@ impl Mirror {
             state.live().filter(|_| is_due).cloned()
         });
         if let Some(live) = live {
-            match Box::pin(session.fresh_record(&live)).await? {
-                Some(record) => session.state(|state| state.refresh(live.id, record)),
-                None => session.state(|state| state.mark_ended(live.id)),
-            }
+            let fresh = Box::pin(session.fresh_record(&live)).await?;
+            session.state(|state| match fresh {
+                Some(record) => state.refresh_unless_overtaken(&live, record),
+                // It was this request that revoked the secret.
+                None if state.live().is_some_and(|now| now.secret != live.secret) => {}
+                None => state.mark_ended(live.id),
+            });
         }
 
         // Empty without a session. Otherwise `None`, so that `snapshot` reads the entries again.

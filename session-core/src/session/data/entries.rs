@@ -161,16 +161,23 @@ impl SessionHandle {
         key: impl Named<T>,
     ) -> Result<Option<T>, SessionError> {
         let name = writable(key.name())?;
-        let before = self.text(name.as_str()).await?;
+        self.load().await?;
 
-        self.state(|state| state.was_written = true);
-        if before.is_some() {
-            self.edit(|pending| pending.remove(name)).await?;
-        }
+        // In one step, so that only one of two tasks gets the value.
+        let before = self.state(|state| {
+            state.was_written = true;
+            let Some(text) = state.text(name.as_str()).map(str::to_owned) else {
+                return Ok(None);
+            };
+            state
+                .try_edit(|pending| pending.remove(name))
+                .map(|()| Some(text))
+        })?;
         self.decoded(&key, before.as_deref())
     }
 
     /// Removes all entries at the commit. The session remains, and its user stays signed in.
+    /// [Flash messages](Self::flash) are entries too, so flash after this call.
     ///
     /// ```
     /// # test_example::alice(async |session| {

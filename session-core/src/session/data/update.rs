@@ -62,7 +62,8 @@ impl SessionHandle {
 
     /// Works as [`SessionHandle::update`], with an asynchronous `f`. It may run several times, and
     /// on several servers at once: to spend a provider's token, use
-    /// [`refresh_once`](Self::refresh_once).
+    /// [`refresh_once`](Self::refresh_once). `f` must not call `update`, which would wait for this
+    /// update's turn to end.
     ///
     /// ```
     /// # test_example::visitor(async |session| {
@@ -158,9 +159,9 @@ impl SessionHandle {
         Err(SessionError::Conflict)
     }
 
-    /// Applies a change to `live`, unless a sign-in has given the request another session.
+    /// Applies a change to `live`, unless the request has signed in or renewed its secret since.
     async fn apply_unless_replaced(self, live: Live, change: Change) -> Result<(), SessionError> {
-        if self.state(|state| state.live().map(|current| current.id)) != Some(live.id) {
+        if self.state(|state| state.live().map(|current| current.secret)) != Some(live.secret) {
             return Err(SessionError::Conflict);
         }
 

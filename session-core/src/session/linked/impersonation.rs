@@ -55,15 +55,20 @@ impl SessionHandle {
     pub async fn act_as(&self, user: impl fmt::Display) -> Result<(), SessionError> {
         let user = sessions::user(user)?;
         self.check_csrf().await?;
+
+        let check = self.check_impersonation(user.clone());
+        self.run_as_user(check, |session| session.impersonate_now(user))
+            .await
+    }
+
+    async fn check_impersonation(&self, user: Subject) -> Result<(), SessionError> {
         self.authenticate().await?;
 
         // Without a `Users` hook there is no current user, and `user` cannot be checked.
         if self.current_user().await?.is_some() && self.user_of(&user).await?.is_none() {
             return Err(SessionError::UnknownUser);
         }
-
-        self.run_uncancellable(|session| session.impersonate_now(user))
-            .await
+        Ok(())
     }
 
     async fn impersonate_now(self, user: Subject) -> Result<(), SessionError> {

@@ -97,9 +97,10 @@ impl SessionHandle {
         number: u32,
         repeats: Repeats,
     ) -> Result<u32, SessionError> {
-        self.authenticate().await?;
-        self.run_uncancellable(move |session| session.exchange_now(number, repeats))
-            .await
+        self.run_as_user(self.authenticate(), move |session| {
+            session.exchange_now(number, repeats)
+        })
+        .await
     }
 
     /// Records that the successor of `number` is on its way to the client. If that is lost, the
@@ -139,9 +140,7 @@ impl SessionHandle {
     /// As [`SessionHandle::rotate`].
     #[doc(hidden)]
     pub async fn check_number(&self, number: u32, repeats: Repeats) -> Result<(), SessionError> {
-        self.authenticate().await?;
-
-        self.run_uncancellable(move |session| async move {
+        self.run_as_user(self.authenticate(), move |session| async move {
             let (_, live) = session.signed_in_as_self()?;
             let now = session.sessions().now();
 

@@ -153,9 +153,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie of this session;
     /// [`SessionError::Acting`]; the store's failure.
     pub async fn web_view_code(&self) -> Result<String, SessionError> {
-        self.authenticate().await?;
-
-        self.run_uncancellable(|session| async move {
+        self.run_as_user(self.authenticate(), |session| async move {
             let (_, live) = session.signed_in_as_self()?;
             // An access token alone must not become a session.
             if live.cookie.is_none() && !session.opened().presented.is_refresh_token() {

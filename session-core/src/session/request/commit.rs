@@ -233,6 +233,9 @@ impl SessionHandle {
             // There is no session, but the edits may create one.
             None => Box::pin(self.store_pending()).await,
         };
+        if written.is_err() {
+            self.state(State::discard_edits);
+        }
 
         let outcome = match written {
             Ok(()) => CommitOutcome::Done,
@@ -339,7 +342,8 @@ impl SessionHandle {
     /// Stores the pending edits, together with the use and the renewal if those are due. `answered`
     /// is `false` after a handler that failed, and then nothing is renewed.
     async fn write(&self, live: &Live, answered: bool) -> Result<(), SessionError> {
-        let mut change = self.state(|state| std::mem::take(&mut state.pending));
+        let in_flight = self.take_pending();
+        let mut change = in_flight.edits().clone();
         let has_edits = change.has_edits();
 
         let is_due = answered && self.is_renewal_due(live, self.sessions().now());

@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use super::loading::Loading;
 use super::state::State;
 use crate::session::client::Client;
 use crate::session::clock::Arrival;
@@ -65,7 +66,7 @@ impl Lazy {
                 presented,
                 used: AtomicBool::new(false),
                 missed_commit: AtomicBool::new(is_committed),
-                loading: Semaphore::new(1),
+                loading: Loading::default(),
                 operations: Semaphore::new(1),
             })
         })
@@ -103,7 +104,7 @@ pub(crate) struct Opened {
     pub(crate) leaves_idle: AtomicBool,
     pub(super) state: Mutex<State>,
     /// Allows one load that may wait at a time: of the session, then of its user.
-    pub(crate) loading: Semaphore,
+    pub(crate) loading: Loading,
     /// Allows one immediate operation at a time.
     pub(super) operations: Semaphore,
 }

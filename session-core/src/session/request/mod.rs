@@ -13,6 +13,7 @@ pub(super) mod bookkeeping;
 pub(super) mod commit;
 pub(super) mod current;
 pub(super) mod lazy;
+pub(super) mod loading;
 pub(super) mod open;
 pub(super) mod reload;
 pub(super) mod resolve;

@@ -54,7 +54,7 @@ impl SessionHandle {
 
         match loaded {
             Loaded::Usable(current) => {
-                self.state(|state| state.refresh(live.id, current.record));
+                self.state(|state| state.refresh_unless_overtaken(&live, current.record));
                 self.loaded()
             }
             // The state stays: a renewal by this very request may still be in progress.

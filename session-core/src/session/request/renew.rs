@@ -154,8 +154,7 @@ impl SessionHandle {
     /// [`SessionHandle::renew`].
     #[doc(hidden)]
     pub async fn revoke_credentials(&self) -> Result<(), SessionError> {
-        self.authenticate().await?;
-        self.run_uncancellable(|session| async move {
+        self.run_as_user(self.authenticate(), |session| async move {
             session.revoke_credentials_with(Change::new()).await
         })
         .await

@@ -2,6 +2,8 @@
 //!
 //! `handle.rs` explains immediate operations, and `stored/live.rs` the presentation of a secret.
 
+use std::sync::Arc;
+
 use futures_util::future::join;
 
 use super::handle::SessionHandle;
@@ -16,38 +18,69 @@ use crate::store::record::{NewRecord, Record};
 use crate::store::{ApplyOutcome, Change, LoadOutcome};
 use crate::token::SessionSecret;
 
+/// The edits that a write has taken from its request. Reads show them until this is dropped.
+pub(crate) struct InFlight<'a> {
+    session: &'a SessionHandle,
+    edits: Arc<Change>,
+}
+
+impl InFlight<'_> {
+    pub(crate) fn edits(&self) -> &Change {
+        &self.edits
+    }
+
+    /// Makes the edits pending again, ahead of those that were made since.
+    pub(crate) fn restore(&self) {
+        self.session.state(|state| {
+            // They are gone if the request has lost its session meanwhile.
+            if state.in_flight.take().is_some() {
+                let earlier = self.edits().clone().with_new_revision();
+                state.pending = earlier.followed_by(&state.pending);
+            }
+        });
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.session.state(|state| state.in_flight = None);
+    }
+}
+
 impl SessionHandle {
+    /// Takes the pending edits for a write. The caller is the commit or an immediate operation.
+    pub(crate) fn take_pending(&self) -> InFlight<'_> {
+        let edits = self.state(|state| {
+            let edits = Arc::new(std::mem::take(&mut state.pending));
+            Arc::clone(state.in_flight.insert(edits))
+        });
+        InFlight {
+            session: self,
+            edits,
+        }
+    }
+
     /// Stores pending edits in the existing session, or in a new one.
     pub(crate) async fn store_pending(&self) -> Result<(), SessionError> {
-        let (status, pending) = self.state(|state| match state.status {
-            // Only this request sees these edits, so they must stay pending.
-            Status::Transient => (Status::Transient, Change::new()),
-            _ => (state.status.clone(), std::mem::take(&mut state.pending)),
-        });
-        if !pending.has_edits() {
+        let status = self.state(|state| state.status.clone());
+        // Only this request sees the edits of a transient session, so they must stay pending.
+        if matches!(status, Status::Transient) || !self.is_modified() {
             return Ok(());
         }
 
+        let in_flight = self.take_pending();
         let stored = match status {
             Status::Live(live) => {
-                let change = self.with_use(pending.clone(), &live);
+                let change = self.with_use(in_flight.edits().clone(), &live);
                 self.apply(&live, change).await.map(drop)
             }
-            Status::Empty => self.create(&pending).await,
+            Status::Empty => self.create(in_flight.edits()).await,
             Status::Ended => Err(SessionError::Ended),
             Status::NotLoaded | Status::AwaitingProof | Status::Transient | Status::Superseded => {
                 Ok(())
             }
         };
-
-        if stored.is_err() {
-            // The edits are pending again, ahead of those that were made since.
-            self.state(|state| {
-                let before = pending.with_new_revision();
-                state.pending = before.followed_by(&state.pending);
-            });
-        }
-        stored
+        stored.inspect_err(|_| in_flight.restore())
     }
 
     /// Applies a change to this request's session, and keeps the resulting record.
@@ -97,8 +130,9 @@ impl SessionHandle {
         sessions.require_key()?;
         let orphaned = self.state(|state| state.orphaned.as_ref().map(|(id, _)| *id));
 
-        let expiry = self.state(|state| state.visitor_expiry);
+        let (expiry, max_life) = self.state(|state| (state.visitor_expiry, state.max_life));
         let timeouts = expiry.map_or(sessions.shared.visitor_timeouts, |expiry| expiry.timeouts);
+        let timeouts = max_life.map_or(timeouts, |life| timeouts.at_most(life));
         if expiry.is_some_and(|expiry| !expiry.outlives_browser) {
             entries.push(reserved::entry(reserved::BROWSER_SESSION, &true)?);
         }
