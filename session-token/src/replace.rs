@@ -67,7 +67,8 @@ impl Tokens {
 
     /// Revokes all credentials of the request's session, including copies of this client's own
     /// tokens, and returns their replacements. Its web views end, and other devices stay signed in.
-    /// [`Tokens::change_password`] and [`Tokens::sign_out_others`] include this.
+    /// [`Tokens::change_password`] and [`Tokens::sign_out_others`] include this. Send the result
+    /// to the client: these are its only valid tokens.
     ///
     /// The client sends its refresh token along, so that a stolen access token cannot become a
     /// session. If the response is lost, it has to sign in again. Ask for the password first: a

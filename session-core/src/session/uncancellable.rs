@@ -21,12 +21,19 @@ use super::sessions::Sessions;
 
 /// The interval at which the standby task checks that the caller is still being polled.
 const PING_INTERVAL: Duration = Duration::from_millis(100);
-/// The number of pings that a caller may miss before it loses its work. More than one, so that a
-/// thread that was blocked for a moment keeps it.
-const UNANSWERED_PINGS: usize = 3;
+/// The time for which a caller may miss pings before it loses its work. More than one interval, so
+/// that a thread that was blocked for a moment keeps it.
+const MAX_PAUSE: Duration = Duration::from_millis(300);
 
 /// Empty once the work is done, or the standby task has taken it.
 type Work = Arc<Mutex<Option<BoxFuture<'static, ()>>>>;
+
+/// The fate of work that the standby task has taken.
+#[derive(Clone, Copy)]
+enum Takeover {
+    Finish,
+    Cancel,
+}
 
 impl Sessions {
     /// Returns the output of `work`, or `None` if the runtime shuts down.
@@ -34,16 +41,43 @@ impl Sessions {
         &self,
         work: BoxFuture<'static, T>,
     ) -> Option<T> {
+        self.run_with_standby(work, MAX_PAUSE, Takeover::Finish)
+            .await
+    }
+
+    /// Runs `work` that must never leave its caller's task. If the caller is not polled for
+    /// `max_pause`, the work is dropped with all that it holds, and the result is `None`.
+    pub(crate) async fn run_while_polled<T: Send + 'static>(
+        &self,
+        work: BoxFuture<'static, T>,
+        max_pause: Duration,
+    ) -> Option<T> {
+        self.run_with_standby(work, max_pause, Takeover::Cancel)
+            .await
+    }
+
+    async fn run_with_standby<T: Send + 'static>(
+        &self,
+        mut work: BoxFuture<'static, T>,
+        max_pause: Duration,
+        takeover: Takeover,
+    ) -> Option<T> {
+        // A store in memory never waits, and a task would take longer than the rest.
+        if let Some(output) = (&mut work).now_or_never() {
+            return Some(output);
+        }
+
         let (finish, mut finished) = oneshot::channel();
         let work = async {
             let _ = finish.send(AssertUnwindSafe(work).catch_unwind().await);
         };
         let work: Work = Arc::new(Mutex::new(Some(work.boxed())));
 
-        let (ping, mut pings) = mpsc::channel(UNANSWERED_PINGS);
+        let missable = usize::try_from(max_pause.as_millis() / PING_INTERVAL.as_millis()).ok()?;
+        let (ping, mut pings) = mpsc::channel(missable);
         tokio::spawn(
             self.clone()
-                .stand_by(Arc::clone(&work), ping)
+                .stand_by(Arc::clone(&work), ping, takeover)
                 .in_current_span(),
         );
 
@@ -63,9 +97,9 @@ impl Sessions {
         }
     }
 
-    /// Waits until the caller is gone or no longer polled, and finishes any work that is left. In a
+    /// Waits until the caller is gone or no longer polled, and takes any work that is left. In a
     /// runtime without timers, it takes over at once.
-    async fn stand_by(self, work: Work, ping: mpsc::Sender<()>) {
+    async fn stand_by(self, work: Work, ping: mpsc::Sender<()>, takeover: Takeover) {
         while let Some(timer) = self.timer(PING_INTERVAL) {
             tokio::select! {
                 biased;
@@ -81,7 +115,7 @@ impl Sessions {
         }
 
         let abandoned = work.lock().take();
-        if let Some(work) = abandoned {
+        if let (Some(work), Takeover::Finish) = (abandoned, takeover) {
             work.await;
         }
     }

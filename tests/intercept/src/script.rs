@@ -1,12 +1,14 @@
 //! The interceptor that a test controls.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use session_core::store::{Change, ErrorKind, Record, SessionId, SessionStore, StoreError};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
+use tokio::time::sleep;
 
 use crate::interceptor::{Interceptor, Verb};
 
@@ -39,6 +41,7 @@ struct State {
     countdown: Option<(usize, Fault)>,
     pauses: Vec<(Vec<Verb>, Arc<Gate>)>,
     yields: Yields,
+    round_trip: Option<Duration>,
     /// The share of calls that fail at random, in thousandths.
     failing: u32,
 }
@@ -105,6 +108,11 @@ impl Script {
     /// Starts as [`Script::yielding`] does, from now on.
     pub fn yield_by(&self, seed: u64) {
         self.0.lock().yields = Yields::AtRandom(fastrand::Rng::with_seed(seed));
+    }
+
+    /// Lets each call take this long from now on. It takes effect halfway.
+    pub fn set_round_trip(&self, round_trip: Duration) {
+        self.0.lock().round_trip = Some(round_trip);
     }
 
     /// Fails the next call of `verb` for which no other fault is planned.
@@ -174,6 +182,7 @@ impl Script {
         let is_passive = state.faults.is_empty()
             && state.countdown.is_none()
             && state.pauses.is_empty()
+            && state.round_trip.is_none()
             && matches!(state.yields, Yields::Never);
         let record = is_passive.then(call)??;
         state.calls.push(verb);
@@ -181,6 +190,11 @@ impl Script {
     }
 
     async fn wait(&self, verb: Verb) {
+        let round_trip = self.0.lock().round_trip;
+        if let Some(round_trip) = round_trip {
+            sleep(round_trip / 2).await;
+        }
+
         let (yields, gate) = {
             let mut state = self.0.lock();
             let yields = match &mut state.yields {

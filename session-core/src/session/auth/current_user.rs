@@ -241,12 +241,12 @@ impl SessionHandle {
     }
 
     /// Checks the owner and any impersonated user of a long-lived request again, unless they were
-    /// loaded less than `interval` ago. Returns `false` if the session is no longer valid.
+    /// loaded less than `interval` ago.
     pub(crate) async fn recheck(
         &self,
         live: &Live,
         interval: Duration,
-    ) -> Result<bool, SessionError> {
+    ) -> Result<Checked, SessionError> {
         // A user who was loaded before the record must not be compared with it: the session may
         // have changed the password in between.
         let is_due = self.state(|state| {
@@ -259,14 +259,19 @@ impl SessionHandle {
         });
 
         if is_due {
-            return Ok(self.check_users(live).await? == Checked::Valid);
+            return self.check_users(live).await;
         }
 
         // An earlier check may have found that the impersonated user is gone.
         let Some(link) = &live.link else {
-            return Ok(true);
+            return Ok(Checked::Valid);
         };
-        Ok(self.state(|state| !matches!(state.users.by_id.get(&link.subject), Some(Ok(None)))))
+        Ok(
+            self.state(|state| match state.users.by_id.get(&link.subject) {
+                Some(Ok(None)) => Checked::ImpersonatedUserGone,
+                _ => Checked::Valid,
+            }),
+        )
     }
 
     /// Checks the owner of a session, and the user whom the owner impersonates.

@@ -19,4 +19,5 @@ pub(super) mod reload;
 pub(super) mod resolve;
 pub(super) mod state;
 pub(super) mod verdict;
+pub(super) mod watch;
 pub(super) mod write;
