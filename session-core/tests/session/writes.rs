@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, Presented};
 use session_core::{EventKind, ManualClock, Sessions, Timeouts, TokenFormat, Verdict};
-use test_intercept::Verb;
+use test_intercept::{Fault, Verb};
 
 use crate::support::{Jar, World, assert_fails};
 
@@ -315,4 +315,61 @@ async fn an_edit_during_the_commit_is_refused() {
     drop(pause);
     let outcome = commit.await.unwrap().outcome;
     assert!(matches!(outcome, CommitOutcome::Done));
+}
+
+#[tokio::test]
+async fn expire_in_limits_the_session_that_a_later_write_creates() {
+    let minute = Duration::from_secs(60);
+    for updates in [false, true] {
+        let world = World::new();
+        let mut jar = Jar::default();
+        let session = world.request(&jar);
+        session.expire_in(minute).await.unwrap();
+        session.expire_in(2 * minute).await.unwrap();
+        assert_eq!(session.id().await.unwrap(), None);
+        if updates {
+            session.update("n", |_| 1).await.unwrap();
+        } else {
+            session.insert("n", &1).await.unwrap();
+        }
+
+        assert_eq!(world.answer(&session, &mut jar).await.lasts, Some(minute));
+        world.pass(60);
+        assert_eq!(world.read(&mut jar, "n").await, None);
+    }
+}
+
+#[tokio::test]
+async fn only_a_failed_commit_discards_edits() {
+    let world = World::new();
+    for mut jar in [Jar::default(), world.visitor_with("n", 1).await] {
+        let session = world.request(&jar);
+        session.insert("n", &2).await.unwrap();
+        let writes = [Verb::Create, Verb::Apply, Verb::SignIn];
+
+        // A sign-in can also fail after its write, when it loads the previous session again.
+        if jar.0.is_some() {
+            world.store.fail_all(&[Verb::Load], Fault::Refused);
+            assert_fails!(
+                session.sign_in(world.sign_in_as("alice").await).await,
+                Store(_)
+            );
+            world.store.heal();
+        }
+        world.store.fail_all(&writes, Fault::Refused);
+        assert_fails!(session.save().await, Store(_));
+        assert_fails!(
+            session.sign_in(world.sign_in_as("alice").await).await,
+            Store(_)
+        );
+        assert!(session.is_modified());
+        assert_eq!(session.get("n").await.unwrap(), Some(2));
+
+        world.answer(&session, &mut jar).await;
+        world.store.heal();
+        assert_eq!(
+            session.get("n").await.unwrap(),
+            world.read(&mut jar, "n").await
+        );
+    }
 }
