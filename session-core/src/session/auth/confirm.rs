@@ -10,6 +10,7 @@ use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EventKind;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::renew::CookieRenewal;
 use crate::session::request::state::Confirmed;
 use crate::session::stored::identity::factors_in;
 use crate::session::stored::live::Live;
@@ -194,7 +195,7 @@ impl SessionHandle {
 
             let so_far = session.confirmed_with(factor, &live);
             let form = Form::confirming(&so_far.factors, session.opened().presented.route());
-            if !session.renew_for(Some(form), change).await? {
+            if session.renew_for(Some(form), change).await? == CookieRenewal::NoCookie {
                 return Err(SessionError::NoCookie);
             }
 

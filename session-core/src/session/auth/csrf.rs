@@ -14,6 +14,12 @@ use crate::session::stored::entry::decode;
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, CSRF};
 
+#[derive(PartialEq, Eq)]
+enum TokenProof {
+    Valid,
+    Invalid,
+}
+
 /// # CSRF tokens
 impl SessionHandle {
     /// Returns the session's CSRF token, and creates it at the first call. The token is random,
@@ -65,18 +71,26 @@ impl SessionHandle {
     ///
     /// The store's failure to load.
     pub async fn is_csrf_token(&self, token: &str) -> Result<bool, SessionError> {
+        Ok(self.prove_origin(token).await? == TokenProof::Valid)
+    }
+
+    /// Lets the request count as the application's own if `token` is the session's CSRF token.
+    async fn prove_origin(&self, token: &str) -> Result<TokenProof, SessionError> {
         let text = match self.unproven_session().await? {
             Some(unproven) => unproven.record.get(CSRF).map(str::to_owned),
             None => self.text(CSRF).await?,
         };
         let Some(text) = text else {
-            return Ok(false);
+            return Ok(TokenProof::Invalid);
         };
 
         let expected: String = decode(CSRF, &text)?;
-        let is_token = expected.as_bytes().ct_eq(token.as_bytes()).into();
-        self.state(|state| state.showed_csrf_token |= is_token);
-        Ok(is_token)
+        if !bool::from(expected.as_bytes().ct_eq(token.as_bytes())) {
+            return Ok(TokenProof::Invalid);
+        }
+
+        self.state(|state| state.showed_csrf_token = true);
+        Ok(TokenProof::Valid)
     }
 
     /// Returns the origin of the request, as far as it is known by now.
@@ -129,8 +143,7 @@ impl SessionHandle {
         }
 
         if let (RequestOrigin::Unproven, Some(token)) = (self.request_origin(), csrf_token) {
-            // The right token changes what `request_origin` returns.
-            self.is_csrf_token(token).await?;
+            self.prove_origin(token).await?;
         }
         if self.request_origin() == RequestOrigin::Own {
             return Ok(());

@@ -200,7 +200,8 @@ impl SessionHandle {
     /// Like [`authenticate`](Self::authenticate), but trusts nothing that was loaded earlier: the
     /// client decides how long its request takes. For whatever grants something.
     pub(crate) async fn reauthenticate(&self) -> Result<(), SessionError> {
-        if self.reload_if_loaded().await? {
+        if self.may_be_outdated() {
+            self.reload().await?;
             self.state(|state| {
                 state.users.by_id.clear();
                 // Only a check that has passed is forgotten: a refusal holds for the whole request.
@@ -289,7 +290,7 @@ impl SessionHandle {
                 Loaded::Refused(..) | Loaded::Gone(_) => return Ok(Checked::Ended),
             },
         };
-        if !self.has_valid_owner(live.device_id(), &owner).await? {
+        if self.enforce_owner(live.device_id(), &owner).await? == Checked::Ended {
             return Ok(Checked::Ended);
         }
 
@@ -301,16 +302,15 @@ impl SessionHandle {
         }
     }
 
-    /// Returns whether the owner of a session still exists, with the same stamp. If not, the
-    /// session is ended.
-    pub(crate) async fn has_valid_owner(
+    /// Ends a session unless its owner still exists, with the same stamp.
+    pub(crate) async fn enforce_owner(
         &self,
         id: SessionId,
         record: &Record,
-    ) -> Result<bool, SessionError> {
+    ) -> Result<Checked, SessionError> {
         // There is nothing to check for a visitor, or without a hook.
         let (Some(owner), Some(_)) = (record.subject(), &self.sessions().shared.users) else {
-            return Ok(true);
+            return Ok(Checked::Valid);
         };
 
         let owner = Subject::new(owner)?;
@@ -319,19 +319,19 @@ impl SessionHandle {
         };
 
         match Stamp::digest_of(record) {
-            Some(stored) if stored == user.digest => Ok(true),
+            Some(stored) if stored == user.digest => Ok(Checked::Valid),
             Some(stored) => self.check_changed_stamp(id, &owner, stored, user).await,
             None => {
                 // The session takes its first stamp. If that fails, the next request tries again.
                 let unchanged = Change::new().guarded_by(record.revision());
                 let stamp = Stamp::new(user.digest);
                 let _ = self.set_stamp(id, record, unchanged, &stamp).await;
-                Ok(true)
+                Ok(Checked::Valid)
             }
         }
     }
 
-    /// Like [`has_valid_owner`](Self::has_valid_owner), for a session that was `seen` with another
+    /// Like [`enforce_owner`](Self::enforce_owner), for a session that was `seen` with another
     /// stamp than its user has.
     async fn check_changed_stamp(
         &self,
@@ -339,11 +339,11 @@ impl SessionHandle {
         owner: &Subject,
         seen: Digest,
         mut user: User,
-    ) -> Result<bool, SessionError> {
+    ) -> Result<Checked, SessionError> {
         // The session itself may have changed the password since it was loaded.
         let sessions = self.sessions();
         let LoadOutcome::Live(record) = sessions.load_unchecked(id).await? else {
-            return Ok(false);
+            return Ok(Checked::Ended);
         };
         let latest = Stamp::digest_of(&record);
 
@@ -365,20 +365,20 @@ impl SessionHandle {
             let busy = BoxError::from("the user's password is being changed");
             return Err(SessionError::Users(busy.into()));
         }
-        Ok(true)
+        Ok(Checked::Valid)
     }
 
-    /// Ends a session whose owner is not valid, and returns `false`. A failure has to fail the
-    /// request, which might otherwise report a sign-out although the session lives on.
+    /// Ends a session whose owner is not valid. A failure has to fail the request, which might
+    /// otherwise report a sign-out although the session lives on.
     async fn end_invalid(
         &self,
         id: SessionId,
         record: &Record,
         cause: EndCause,
-    ) -> Result<bool, SessionError> {
+    ) -> Result<Checked, SessionError> {
         // Boxed, because it is rare, and would make the future of every check larger.
         Box::pin(self.sessions().end_chain(id, record, cause)).await?;
-        Ok(false)
+        Ok(Checked::Ended)
     }
 
     /// Returns the user of an authenticated session; `None` if there is no user, or no hook.

@@ -18,6 +18,7 @@ use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::linked::provider::ProviderSession;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::renew::CookieRenewal;
 use crate::session::request::verdict::Status;
 use crate::session::stored::entry::decode;
 use crate::session::stored::generation::Generation;
@@ -263,10 +264,11 @@ impl SessionHandle {
         self.run_uncancellable(move |session| async move {
             let keep = |change: Change| change.set(name.clone(), text.clone());
             match session.renew_for(form.clone(), keep(Change::new())).await {
-                Ok(true) => return Ok(()),
+                Ok(CookieRenewal::Done) => return Ok(()),
                 // There is no cookie to renew, or it was replaced: the ticket gets a session of its
                 // own.
-                Ok(false) | Err(SessionError::Conflict | SessionError::Ended) => {}
+                Ok(CookieRenewal::NoCookie) | Err(SessionError::Conflict | SessionError::Ended) => {
+                }
                 Err(SessionError::Store(error)) if error.is_capacity_error() => {
                     // The entry needs room, but the revocation does not.
                     let _ = session.renew_with(Change::new()).await;

@@ -11,6 +11,7 @@ use crate::name::{EntryName, Subject};
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::Checked;
 use crate::session::sessions::Sessions;
 use crate::session::stored::gate::Credential;
 use crate::session::stored::link::{ChildLink, Code, views_of};
@@ -220,7 +221,7 @@ impl SessionHandle {
             .ok_or(SessionError::InvalidCode)?;
         let phone = sessions.issuer_of(&code).await?;
         let subject = phone.subject().ok_or(SessionError::InvalidCode)?;
-        if !self.has_valid_owner(code.id, &phone).await? {
+        if self.enforce_owner(code.id, &phone).await? == Checked::Ended {
             return Err(SessionError::InvalidCode);
         }
 

@@ -63,24 +63,22 @@ impl SessionHandle {
         }
     }
 
-    /// Reloads the session if the request has loaded it before. Returns `false`, without calling
-    /// the store, if it has no session yet or has created the session itself.
-    pub(crate) async fn reload_if_loaded(&self) -> Result<bool, SessionError> {
-        let is_loaded = self.state(|state| state.live().is_some() && !state.is_new);
-        if is_loaded {
-            self.reload().await?;
-        }
-        Ok(is_loaded)
+    /// Returns `true` if the request has a session that it has loaded, and not created itself.
+    pub(crate) fn may_be_outdated(&self) -> bool {
+        self.state(|state| state.live().is_some() && !state.is_new)
     }
 
     /// Authenticates a request that is about to end other sessions, unless its own has ended since
     /// it was loaded. The user is not loaded again: the handler may just have changed their row.
     pub(crate) async fn authenticate_for_sign_out(&self) -> Result<(), SessionError> {
-        match retry::once_more(|| self.reload_if_loaded()).await {
-            // A store that cannot read may still end sessions.
-            Ok(_) | Err(SessionError::Store(_)) => self.authenticate().await,
-            Err(error) => Err(error),
+        if self.may_be_outdated() {
+            match retry::once_more(|| self.reload()).await {
+                // A store that cannot read may still end sessions.
+                Ok(_) | Err(SessionError::Store(_)) => {}
+                Err(error) => return Err(error),
+            }
         }
+        self.authenticate().await
     }
 
     /// Asks whether the credential that opened `live` still does. Leaves the request's state alone.

@@ -20,6 +20,14 @@ use crate::store::Change;
 use crate::store::record::{Record, Renewal};
 use crate::token::{SecretHash, SessionSecret, SessionToken};
 
+/// The outcome of an attempt to renew the request's cookie.
+#[derive(PartialEq, Eq)]
+pub(crate) enum CookieRenewal {
+    Done,
+    /// The request has no session, or has opened it with a signed token.
+    NoCookie,
+}
+
 /// # Renew the cookie
 impl SessionHandle {
     /// Gives the session a new secret immediately; its id stays the same. Every earlier cookie,
@@ -57,9 +65,8 @@ impl SessionHandle {
         .await
     }
 
-    /// Renews the secret in one step with `change`. Returns `false` if there is no live session
-    /// with a cookie.
-    pub(crate) async fn renew_with(&self, change: Change) -> Result<bool, SessionError> {
+    /// Renews the secret in one step with `change`.
+    pub(crate) async fn renew_with(&self, change: Change) -> Result<CookieRenewal, SessionError> {
         self.renew_for(None, change).await
     }
 
@@ -69,14 +76,14 @@ impl SessionHandle {
         &self,
         form: Option<Form>,
         mut change: Change,
-    ) -> Result<bool, SessionError> {
+    ) -> Result<CookieRenewal, SessionError> {
         self.require_uncommitted()?;
         let Some(live) = self.live_unless_ended()? else {
-            return Ok(false);
+            return Ok(CookieRenewal::NoCookie);
         };
         // A client with tokens has no cookie to renew.
         let Some(secret) = live.cookie.as_ref().map(SessionSecret::next) else {
-            return Ok(false);
+            return Ok(CookieRenewal::NoCookie);
         };
 
         if let Some(form) = form {
@@ -102,7 +109,7 @@ impl SessionHandle {
         self.sessions()
             .end_children(Vec::from_iter(impersonation), EndCause::WithOuter)
             .await;
-        renewed.replication.map(|()| true)
+        renewed.replication.map(|()| CookieRenewal::Done)
     }
 
     /// Returns the generation for a token that is about to be issued: the number of times that the
@@ -169,7 +176,7 @@ impl SessionHandle {
 
         // Tokens that this request has issued are replaced, too.
         self.state(|state| state.has_token = false);
-        if !self.renew_with(change.clone()).await? {
+        if self.renew_with(change.clone()).await? == CookieRenewal::NoCookie {
             // There is no cookie to renew, so nobody gets this secret. It makes the store refuse
             // the writes of requests in progress.
             let secret = SessionSecret::generate().hash();
