@@ -212,7 +212,8 @@ impl Attempt {
             .set(self.lease.clone(), encode(LEASE, &lease)?)
             .guarded_by(live.record.revision());
 
-        let applied = self.session.apply(live, change).await;
+        let sessions = self.session.sessions();
+        let applied = retry::apply_or_fail(sessions, live.id, &change, &live.record).await;
         self.may_hold_lease |= !matches!(applied, Err(SessionError::Conflict));
 
         match applied {
@@ -312,6 +313,7 @@ impl Attempt {
         }
 
         let change = change.guarded_by(live.record.revision());
+        let earlier = [self.session.state(|state| state.revision()), change.guard()];
         let record = if change.has_edits() {
             retry::apply_or_fail(sessions, self.id, &change, &live.record).await?
         } else {
@@ -320,7 +322,10 @@ impl Attempt {
 
         self.session.state(|state| {
             state.has_changed |= change.has_edits();
-            state.refresh_unless_revoked(self.id, &record);
+            // Otherwise a later write of this request has had its reply first.
+            if earlier.contains(&state.revision()) {
+                state.refresh_unless_revoked(self.id, &record);
+            }
         });
         Ok(record)
     }
