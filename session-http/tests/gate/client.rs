@@ -16,6 +16,9 @@ pub(crate) struct Server {
 pub(crate) struct Client {
     pub(crate) cookies: CookieJar,
     pub(crate) access_token: Option<String>,
+    /// `true` if the client calls `Sessions::run` with its `run_token`, instead of using HTTP.
+    pub(crate) is_direct: bool,
+    pub(crate) run_token: Option<String>,
 }
 
 impl Client {
@@ -32,6 +35,13 @@ impl Client {
         server: &Server,
         handler: impl AsyncFnOnce(&SessionHandle) -> Result<T, SessionError>,
     ) -> Option<T> {
+        if self.is_direct {
+            let work = async |session| Box::pin(handler(&session)).await;
+            return Box::pin(server.sessions.run(&mut self.run_token, work))
+                .await
+                .ok();
+        }
+
         let mut request =
             Request::post("https://example.com/").header("sec-fetch-site", "same-origin");
         for cookie in self.cookies.pairs() {

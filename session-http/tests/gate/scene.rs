@@ -94,7 +94,10 @@ async fn sign_in(credential: Credential, server: &Server) -> Client {
     if credential == Credential::LegacyCookie {
         return legacy_browser();
     }
-    let mut owner = Client::default();
+    let mut owner = Client {
+        is_direct: credential == Credential::RunToken,
+        ..Client::default()
+    };
     let challenge = owner.post(server, async |session| {
         session
             .sign_in_as(&User::new("alice"))
@@ -221,6 +224,7 @@ impl Scene {
             Credential::Cookie
             | Credential::RenamedCookie
             | Credential::BoundCookie
+            | Credential::RunToken
             | Credential::Bridge => Held::Client(copy),
             Credential::LegacyCookie => Held::Client(legacy_browser()),
             Credential::AccessToken => {

@@ -22,6 +22,7 @@ listed!(Credential {
     RepeatedForm => "repeated form",
     AccessToken => "access token",
     RefreshToken => "refresh token",
+    RunToken => "token of `run`",
     Stream => "stream",
     Code => "web view code",
     Impersonation => "impersonation",
@@ -34,7 +35,7 @@ impl Credential {
     pub(crate) const fn at_gate(self) -> &'static str {
         match self {
             Self::Cookie | Self::RenamedCookie | Self::Bridge | Self::LegacyCookie => "Cookie",
-            Self::BoundCookie | Self::PendingSignIn => "Cookie",
+            Self::BoundCookie | Self::PendingSignIn | Self::RunToken => "Cookie",
             Self::RepeatedForm => "Resubmitted",
             Self::AccessToken => "AccessToken",
             Self::RefreshToken => "RefreshToken",
@@ -92,12 +93,12 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
             C::BoundCookie | C::PendingSignIn | C::RepeatedForm => false,
             C::AccessToken | C::Code | C::Link => false,
             C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
-            C::RefreshToken | C::Stream | C::Impersonation | C::WebView => true,
+            C::RefreshToken | C::RunToken | C::Stream | C::Impersonation | C::WebView => true,
         },
         E::AutomaticRenewal => match credential {
             C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => false,
             C::BoundCookie | C::PendingSignIn => false,
-            C::RepeatedForm | C::AccessToken | C::RefreshToken | C::Stream => true,
+            C::RepeatedForm | C::AccessToken | C::RefreshToken | C::RunToken | C::Stream => true,
             C::Code | C::Impersonation | C::WebView | C::Link => true,
         },
         E::Renew | E::Confirm | E::FirstFactor | E::StopImpersonation => match credential {
@@ -105,14 +106,14 @@ pub(crate) const fn works(credential: Credential, ending: Ending) -> bool {
             C::WebView | C::Link => true,
             C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => false,
             C::BoundCookie | C::PendingSignIn | C::Code | C::Impersonation => false,
-            C::RepeatedForm | C::AccessToken | C::RefreshToken | C::Stream => false,
+            C::RepeatedForm | C::AccessToken | C::RefreshToken | C::RunToken | C::Stream => false,
         },
         // The response carries no replacements.
         E::SignOutOthersByToken | E::ChangePasswordByToken | E::ChangePasswordInWebView => {
             match credential {
                 C::PendingSignIn | C::Code | C::Impersonation | C::WebView => false,
                 C::Cookie | C::RenamedCookie | C::Bridge | C::LegacyCookie => true,
-                C::BoundCookie | C::AccessToken | C::RefreshToken | C::Stream => true,
+                C::BoundCookie | C::AccessToken | C::RefreshToken | C::RunToken | C::Stream => true,
                 C::RepeatedForm | C::Link => matches!(ending, E::SignOutOthersByToken),
             }
         }
