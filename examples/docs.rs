@@ -11,6 +11,7 @@ macro_rules! pages {
 pages! {
     Readme: "../README.md",
     Tutorial: "../docs/tutorial.md",
+    WithoutAFramework: "../docs/without-a-framework.md",
     GoLive: "../docs/go-live.md",
     SessionData: "../docs/session-data.md",
     ProtectedRoutes: "../docs/protected-routes.md",

@@ -18,6 +18,8 @@ mod bff;
 mod counter;
 #[path = "encrypted.rs"]
 mod encrypted;
+#[path = "lifecycle.rs"]
+mod lifecycle;
 #[path = "moving_in.rs"]
 mod moving_in;
 #[path = "oauth.rs"]
@@ -90,6 +92,20 @@ async fn serve(stand_in: Router) -> String {
     let address = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, stand_in).into_future());
     address
+}
+
+#[tokio::test]
+async fn the_lifecycle_prints_each_step() {
+    let mut printed = Vec::new();
+    lifecycle::show_life("memory:", &mut printed).await.unwrap();
+
+    let expected = "\
+        created:    a visitor, score 1, 20160 minutes left\n\
+        updated:    a visitor, score 2, 20160 minutes left\n\
+        signed in:  lifecycle-user, score 2, 30 minutes left\n\
+        shortened:  lifecycle-user, score 2, 5 minutes left\n\
+        signed out: the token opens no session\n";
+    assert_eq!(String::from_utf8(printed).unwrap(), expected);
 }
 
 #[tokio::test]

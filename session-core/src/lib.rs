@@ -2,41 +2,33 @@
 //!
 //! | you write | look at |
 //! |---|---|
-//! | an application | `session-tower`, which has all you need; the names are those of this page |
-//! | a store | [`store`] |
+//! | a web application | `session-tower` or `session-actix`, which have the names of this page |
+//! | any other program | [`Sessions::run`], and one store crate, which re-exports this one |
+//! | a store | the trait [`SessionStore`](store::SessionStore), and the rest of [`store`] |
 //! | an adapter for a web framework | [`adapter`], and the crate `session-http` |
 //!
 //! [`Sessions`] holds a store and the rules; each request gets a [`SessionHandle`]. Without a web
 //! framework:
 //!
 //! ```
-//! use session_core::{Key, Sessions};
-//! use session_core::adapter::{HandlerOutcome, Presented};
-//! use store_memory::MemoryStore;
+//! use std::time::Duration;
+//! use store_memory::session_core::{Sessions, SignIn};
 //!
-//! const CART: Key<Vec<String>> = Key::new("cart");
+//! #[tokio::main]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let sessions = Sessions::new(store_memory::MemoryStore::new());
+//!     let mut token = None; // a secret string, which the first write sets and your client keeps
+//!     sessions.run(&mut token, async |s| s.insert("score", &1).await).await?;
+//!     sessions.run(&mut token, async |s| s.update("score", |n| n.unwrap_or(0) + 1).await).await?;
 //!
-//! # tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-//! # let db = test_example::Db::default();
-//! // `db` is your table of users, which implements `Users`.
-//! let sessions = Sessions::builder(MemoryStore::new()).users(db.clone()).build();
-//! let session = sessions.open(Presented::nothing());
-//! session.update(CART, |cart| {
-//!     let mut cart = cart.unwrap_or_default();
-//!     cart.push("a book".to_owned());
-//!     cart
-//! }).await?;
+//!     let ticket = sessions.begin_sign_in("alice").await?; // then verify her password
+//!     sessions.run(&mut token, async |s| s.sign_in(SignIn::new(ticket)).await).await?;
+//!     assert_eq!(sessions.run(&mut token, async |s| s.get("score").await).await?, Some(2));
 //!
-//! let user = db.verify("alice", "wonderland").await.ok_or("wrong name or password")?;
-//! session.sign_in_as(&user).await?;
-//! assert_eq!(session.subject().await?.as_deref(), Some("alice"));
-//! assert_eq!(session.get(CART).await?.map(|cart| cart.len()), Some(1));
-//!
-//! session.sign_out().await?;
-//! session.commit(HandlerOutcome::Answered).await;
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # })?;
-//! # Ok::<(), Box<dyn std::error::Error>>(())
+//!     sessions.run(&mut token, async |s| s.expire_in(Duration::from_secs(60)).await).await?;
+//!     sessions.run(&mut token, async |s| s.sign_out().await).await?;
+//!     Ok(())
+//! }
 //! ```
 //!
 //! # Randomness and time

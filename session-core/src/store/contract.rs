@@ -21,8 +21,7 @@ use crate::ticket::Ticket;
 
 /// A backend that keeps sessions.
 ///
-/// The numbered clauses of this contract are in `docs/contract.md`, and the crate
-/// `session-conformance` tests them. In short:
+/// [The contract] has numbered clauses, and the crate `session-conformance` tests them. In short:
 ///
 /// - Every method takes effect in one atomic step, and returns within the store's timeout.
 /// - A session that ended never comes back, and an acknowledged change is not lost.
@@ -30,7 +29,30 @@ use crate::ticket::Ticket;
 ///
 /// The shortcuts [`load_now`](Self::load_now) and [`apply_now`](Self::apply_now) decline by
 /// default, and [`delete_many`](Self::delete_many) calls `delete`. Nothing else has a default, so a
-/// wrapper cannot forget a method, and no call goes past it.
+/// wrapper cannot forget a method, and no call goes past it. See [Write a store].
+///
+/// An application passes its store to [`Sessions`](crate::Sessions), because a store checks no
+/// secrets. Tools and tests can also call it themselves:
+///
+/// ```
+/// use session_core::store::{SessionStore, StoreError, Subject};
+///
+/// async fn count_sessions(store: &dyn SessionStore, user: &Subject) -> Result<usize, StoreError> {
+///     Ok(store.sessions_of(user).await?.len())
+/// }
+///
+/// # test_example::sessions(async |_| {
+/// let store = store_memory::MemoryStore::new(); // or any other
+/// let sessions = session_core::Sessions::new(store.clone());
+/// let alice = session_core::SignIn::new(sessions.begin_sign_in("alice").await?);
+/// sessions.run(&mut None, async |session| session.sign_in(alice).await).await?;
+///
+/// assert_eq!(count_sessions(&store, &Subject::new("alice")?).await?, 1);
+/// # Ok(()) });
+/// ```
+///
+#[doc = concat!("[The contract]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/contract.md")]
+#[doc = concat!("[Write a store]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/write-a-store.md")]
 #[async_trait]
 pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     /// The static properties of this store.
