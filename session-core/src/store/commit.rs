@@ -129,6 +129,23 @@ const TOLERANCE: Duration = Duration::from_millis(100);
 const ROOMY_LIMIT: usize = 10;
 
 impl Decision {
+    /// Takes what the rules have decided out of a snapshot; `None` if they have written nothing.
+    fn take_from(snapshot: &mut Snapshot, ticket: Option<&Ticket>, begun: Instant) -> Option<Self> {
+        let written = snapshot.written.take()?;
+        Some(Self {
+            id: written.id,
+            before: written.before,
+            after: written.after,
+            now: snapshot.now,
+            ticket: ticket.cloned(),
+            mark: snapshot.mark.clone(),
+            leaving: snapshot.ended.drain(..).map(|(id, _)| id).collect(),
+            is_news: written.is_news,
+            needs_room: written.needs_room,
+            begun,
+        })
+    }
+
     /// The time by which the server's clock may differ from [`now`](Self::now), if the decision is
     /// sent at once; `None` if the record has no new times.
     #[must_use]
@@ -247,96 +264,116 @@ async fn step<S: Server, T>(
     deadline: Deadline,
 ) -> Result<T, StoreError> {
     let begun = now();
-    let mut is_guess = guess.is_some();
-    let mut next = guess;
-
-    // A turn is a lock within this process. Each sign-in changes the list that all others of the
-    // subject have read, so they take it from the beginning. Other calls take it after their first
-    // miss.
-    let subject = scope
-        .sessions
-        .map(|subject| server.facts().sharding.id_of(subject));
-    let turn_of = subject.unwrap_or(id);
-    let mut needs_turn = subject.is_some();
-    let mut turn = None;
-
-    // A call that has timed out behind others says nothing about the server. If the server does
-    // hang, the first call in the queue reports it.
-    let mut is_contended = false;
-    let classify = |error: StoreError, is_contended: bool| {
-        if is_contended && deadline.has_passed() {
-            error.contention()
-        } else {
-            error
-        }
-    };
+    let mut basis = guess.map_or(Basis::Unread, Basis::Guessed);
+    let mut contention = Contention::new(server.facts(), id, scope);
 
     while !deadline.has_passed() {
-        if needs_turn && turn.is_none() {
-            let waiting = deadline.within(server.turns().turn(turn_of));
-            turn = Box::pin(waiting).await.flatten();
-            // After a wait, the call ahead has probably changed the session, so read it again.
-            if turn.as_ref().is_none_or(Turn::had_to_wait) {
-                is_contended = true;
-                next = None;
+        if contention.lacks_turn() {
+            let had_to_wait = Box::pin(contention.take_turn(server.turns(), deadline)).await;
+            if had_to_wait {
+                // The call ahead has probably changed the session.
+                basis = Basis::Unread;
                 continue;
             }
         }
 
-        let mut snapshot = match next.take() {
-            Some(snapshot) => snapshot,
+        let is_guess = matches!(basis, Basis::Guessed(_));
+        let mut snapshot = match basis {
+            Basis::Guessed(snapshot) | Basis::Reported(snapshot) => snapshot,
             // Boxed, because it is rare, and would make the future of each call larger.
-            None => {
-                is_guess = false;
-                let read = Box::pin(server.read(scope, deadline)).await;
-                read.map_err(|error| classify(error, is_contended))?
-            }
+            Basis::Unread => Box::pin(server.read(scope, deadline))
+                .await
+                .map_err(|error| contention.classify(error, deadline))?,
         };
 
         let outcome = decide(&mut snapshot);
-        let Some(written) = snapshot.written.take() else {
+        let Some(decision) = Decision::take_from(&mut snapshot, ticket, begun) else {
             if is_guess {
                 // Nothing will be written, so the server would not notice that the guess was wrong.
+                basis = Basis::Unread;
                 continue;
             }
             return outcome;
         };
 
-        let decision = Decision {
-            id: written.id,
-            before: written.before,
-            after: written.after,
-            now: snapshot.now,
-            ticket: ticket.cloned(),
-            mark: snapshot.mark.clone(),
-            leaving: snapshot.ended.drain(..).map(|(id, _)| id).collect(),
-            is_news: written.is_news,
-            needs_room: written.needs_room,
-            begun,
-        };
-
         let committed = server.commit(decision, deadline).await;
-        match committed.map_err(|error| classify(error, is_contended))? {
+        basis = match committed.map_err(|error| contention.classify(error, deadline))? {
             Committed::Done => return outcome,
             Committed::Missed(found) => {
-                is_guess = false;
-                next = found.map(|found| *found);
-                // One miss may only be due to an old copy, so it counts as contention only if the
-                // call already had its turn.
-                is_contended |= std::mem::replace(&mut needs_turn, true);
+                contention.note_miss();
+                found.map_or(Basis::Unread, |found| Basis::Reported(*found))
             }
-            // Decide again on the same sessions: the decision was taken out of the snapshot above.
-            // They may have changed since they were read, so they are a guess.
-            Committed::ClockDiffers(now) => {
-                is_guess = true;
-                next = Some(Snapshot { now, ..snapshot });
-            }
-        }
+            // Decide again on the same sessions, which may have changed since they were read.
+            Committed::ClockDiffers(now) => Basis::Guessed(Snapshot { now, ..snapshot }),
+        };
     }
 
     let overtaken = StoreError::new(server.facts().name, ErrorKind::Unavailable)
         .because("other calls kept changing the same sessions");
-    Err(classify(overtaken, is_contended))
+    Err(contention.classify(overtaken, deadline))
+}
+
+/// The state on which a step decides next.
+enum Basis {
+    /// It has to be read from the server.
+    Unread,
+    /// It may be wrong, which only a commit would show.
+    Guessed(Snapshot),
+    /// The server has sent it in reply to a commit that missed.
+    Reported(Snapshot),
+}
+
+/// A step's competition with other calls that change the same sessions.
+struct Contention {
+    /// The key of the step's turn, which is a lock within this process.
+    key: SessionId,
+    needs_turn: bool,
+    turn: Option<Turn>,
+    /// `true` once another call has delayed the step.
+    is_contended: bool,
+}
+
+impl Contention {
+    fn new(facts: &StoreFacts, id: SessionId, scope: Scope<'_>) -> Self {
+        // Each sign-in changes the list that all others of the subject have read, so they take
+        // turns from the beginning. Other calls do so after their first miss.
+        let subject = scope.sessions.map(|subject| facts.sharding.id_of(subject));
+        Self {
+            key: subject.unwrap_or(id),
+            needs_turn: subject.is_some(),
+            turn: None,
+            is_contended: false,
+        }
+    }
+
+    const fn lacks_turn(&self) -> bool {
+        self.needs_turn && self.turn.is_none()
+    }
+
+    /// Queues for the turn until the deadline. Returns `true` if it had to wait.
+    async fn take_turn(&mut self, turns: &Turns<SessionId>, deadline: Deadline) -> bool {
+        self.turn = deadline.within(turns.turn(self.key)).await.flatten();
+        let had_to_wait = self.turn.as_ref().is_none_or(Turn::had_to_wait);
+        self.is_contended |= had_to_wait;
+        had_to_wait
+    }
+
+    /// One miss may only be due to an old copy, so it counts as contention only if the step already
+    /// had its turn.
+    const fn note_miss(&mut self) {
+        self.is_contended |= self.needs_turn;
+        self.needs_turn = true;
+    }
+
+    /// Marks a timeout behind other calls, which says nothing about the server. If the server does
+    /// hang, the first call in the queue reports it.
+    fn classify(&self, error: StoreError, deadline: Deadline) -> StoreError {
+        if self.is_contended && deadline.has_passed() {
+            error.contention()
+        } else {
+            error
+        }
+    }
 }
 
 /// The clock of a server, and an estimate of what it shows: it is only read within a step.
