@@ -106,8 +106,8 @@
 //! once. A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot +asking`,
 //! `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of them when it
 //! connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the user also has
-//! `+client|setinfo`. Application servers of earlier releases also need `+mget` and
-//! `+zscore`, and those of the first one `+rename`.
+//! `+client|setinfo`. Application servers of Release 2 also need `+mget +zscore`, and those of
+//! Release 1 `+rename +zscore`.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![allow(

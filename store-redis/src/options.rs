@@ -257,7 +257,7 @@ impl RedisStoreBuilder {
     /// - An identity provider's logout misses sessions if its own records are evicted. Likewise, a
     ///   legacy session can be adopted again.
     /// - A cache serves a session until its copy expires, or any server loads or changes it.
-    /// - Servers of earlier releases accept a session until a newer one loads or changes it.
+    /// - Servers before Release 6 accept a session until a newer one loads or changes it.
     pub fn allow_eviction(mut self, policy: &str) -> Self {
         self.evictions.push(policy.into());
         self
