@@ -25,7 +25,7 @@ impl Watch for ClusterStore {
         let node = self.node();
         let flush = node.look_up(|replica, now, effects| Ok(replica.flush(now, effects)));
         match timeout(self.0.facts.time_limit, flush).await {
-            Ok(Ok(true)) => {
+            Ok(Ok(is_certain)) if is_certain => {
                 node.feed.send(FeedItem::Echo(nonce));
                 Ok(())
             }
@@ -41,7 +41,8 @@ impl Watch for ClusterStore {
 impl CatchUp for ClusterStore {
     async fn catch_up(&self, _: SessionId) -> bool {
         let flush = self.node().look_up(Replica::flush_linked);
-        matches!(timeout(self.0.facts.time_limit, flush).await, Ok(Ok(true)))
+        let flushed = timeout(self.0.facts.time_limit, flush).await;
+        matches!(flushed, Ok(Ok(is_certain)) if is_certain)
     }
 }
 

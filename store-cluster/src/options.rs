@@ -18,7 +18,7 @@ use crate::net::{
     ClusterTerms, Credentials, LocalNode, MAX_NAME, Mesh, MeshHandler, NodeName, Peer, Reloading,
     Security, listen,
 };
-use crate::node::{Acknowledgements, EVENTS, Node, Start, WriteAck};
+use crate::node::{AckPolicy, Acknowledgements, EVENTS, Node, Start, WriteAck};
 use crate::replica::{Replica, ReplicaOptions};
 use crate::state::Incarnation;
 use crate::store::{ClusterStore, Shared};
@@ -47,7 +47,7 @@ impl ClusterStore {
             security: None,
             certificate_name: None,
             acknowledgements: Acknowledgements {
-                writes: None,
+                writes: AckPolicy::Reachable,
                 ends: WriteAck::AllAlive,
                 touches: WriteAck::Local,
             },
@@ -173,7 +173,7 @@ impl ClusterStoreBuilder {
     /// With this option the call waits for `ack` alone. [`WriteAck::ONE`] saves the wait for the
     /// farthest node, on which the next page may then lack the change.
     pub const fn acknowledge(mut self, ack: WriteAck) -> Self {
-        self.acknowledgements.writes = Some(ack);
+        self.acknowledgements.writes = AckPolicy::Required(ack);
         self
     }
 

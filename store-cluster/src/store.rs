@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use crate::error::{config, unavailable};
 use crate::member::Event;
 use crate::net::{NodeName, RefusalCounts, Security};
-use crate::node::{Acknowledgements, MemberStatus, Node, Obstacle, WriteAck};
+use crate::node::{AckPolicy, Acknowledgements, MemberStatus, Node, Obstacle, WriteAck};
 use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaError, Usage, Written};
 
 /// A store that keeps all sessions in the memory of every node of a cluster.
@@ -104,7 +104,8 @@ impl ClusterStore {
             replica.replicate_touches(now, effects);
             replica.last_seq()
         });
-        let mut replicated = self.wait_for_acks(last, Some(WriteAck::AllAlive)).await;
+        let ack = AckPolicy::Required(WriteAck::AllAlive);
+        let mut replicated = self.wait_for_acks(last, ack).await;
 
         // Nobody is waited for if nobody is alive, as behind a partition.
         let has_peers = self.0.node.roster.lock().dialled().next().is_some();
@@ -220,16 +221,18 @@ impl ClusterStore {
         })
     }
 
-    /// Waits until other nodes have acknowledged this node's changes up to `seq`. Without an `ack`,
-    /// one of them must, and the others get half the timeout.
-    async fn wait_for_acks(&self, seq: u64, ack: Option<WriteAck>) -> Result<(), StoreError> {
+    /// Waits until other nodes have acknowledged this node's changes up to `seq`.
+    async fn wait_for_acks(&self, seq: u64, ack: AckPolicy) -> Result<(), StoreError> {
         let acks = &self.0.node.acks;
         let limit = self.0.facts.time_limit;
         let acknowledged = async {
-            if ack.is_none() {
-                acks.wait_for_reached(seq, limit / 2).await;
+            match ack {
+                AckPolicy::Reachable => {
+                    acks.wait_for_reached(seq, limit / 2).await;
+                    acks.wait(seq, WriteAck::ONE).await;
+                }
+                AckPolicy::Required(required) => acks.wait(seq, required).await,
             }
-            acks.wait(seq, ack.unwrap_or(WriteAck::ONE)).await;
         };
 
         timeout(limit, acknowledged).await.map_err(|elapsed| {
@@ -243,11 +246,7 @@ impl ClusterStore {
     }
 
     /// Returns the outcome of a write once enough nodes have acknowledged it.
-    async fn replicated<T>(
-        &self,
-        written: Written<T>,
-        ack: Option<WriteAck>,
-    ) -> Result<T, StoreError> {
+    async fn replicated<T>(&self, written: Written<T>, ack: AckPolicy) -> Result<T, StoreError> {
         if let Some(seq) = written.seq {
             self.wait_for_acks(seq, ack).await?;
         }
@@ -331,7 +330,7 @@ impl SessionStore for ClusterStore {
         _: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
         let ack = if change.is_pure_touch() {
-            Some(self.0.acknowledgements.touches)
+            AckPolicy::Required(self.0.acknowledgements.touches)
         } else {
             self.0.acknowledgements.writes
         };
@@ -340,7 +339,7 @@ impl SessionStore for ClusterStore {
             .with_lookup(id, |replica, now, looked_up, effects| {
                 let mut written = replica.apply(now, id, change, looked_up, effects)?;
                 // A touch normally waits for the next batch. To be acknowledged, it must go now.
-                if change.is_pure_touch() && ack != Some(WriteAck::Local) {
+                if change.is_pure_touch() && ack != AckPolicy::Required(WriteAck::Local) {
                     replica.replicate_touches(now, effects);
                     written.seq = Some(replica.last_seq());
                 }
@@ -359,7 +358,7 @@ impl SessionStore for ClusterStore {
                 Ok(written)
             })
             .await?;
-        let ack = Some(self.0.acknowledgements.ends);
+        let ack = AckPolicy::Required(self.0.acknowledgements.ends);
         self.replicated(written, ack).await
     }
 
@@ -406,7 +405,7 @@ impl SessionStore for ClusterStore {
                 .node()
                 .serve(|replica, now, effects| step(replica, now, LookedUp::No, effects))?,
         };
-        let ack = Some(self.0.acknowledgements.ends);
+        let ack = AckPolicy::Required(self.0.acknowledgements.ends);
         self.replicated(written, ack).await
     }
 }

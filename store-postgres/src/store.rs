@@ -89,7 +89,10 @@ impl SessionStore for PostgresStore {
             abilities.watch = Some(self);
         }
         abilities.scan = Some(self);
-        abilities.status = self.0.lacked_grant.then_some(self as _);
+        // The status costs a query, and a missing grant is all that it can report.
+        if self.0.lacked_grant {
+            abilities.status = Some(self);
+        }
         abilities
     }
 
@@ -143,7 +146,8 @@ impl SessionStore for PostgresStore {
         let mut locked = Vec::new();
         for row in &rows {
             let id = SessionId::from_bytes(row::get(row, 1).map_err(StoreError::unknown)?);
-            if row::get(row, 0).map_err(StoreError::unknown)? {
+            let has_ended: bool = row::get(row, 0).map_err(StoreError::unknown)?;
+            if has_ended {
                 ended.push(id);
             } else {
                 locked.push(id);

@@ -10,7 +10,7 @@ use session_core::store::bulk::{self, Page, Pages, Walk};
 use session_core::store::feed::{Feed, FeedPublisher};
 use session_core::store::{Record, RecordFilter, Scan, SessionId, StoreError, Watch};
 
-use crate::bulk::Cursor;
+use crate::bulk::{Cursor, OrderedCursor};
 use crate::redis::error::config;
 use crate::scan::Listed;
 use crate::store::RedisStore;
@@ -48,7 +48,7 @@ impl Scan for RedisStore {
 
     fn walk(&self, walk: Walk) -> Pages<'_> {
         if walk == Walk::InOrder {
-            return bulk::pages(None, |rest| self.0.page_in_order(rest));
+            return bulk::pages(OrderedCursor::Start, |cursor| self.0.page_in_order(cursor));
         }
         bulk::pages(Cursor::default(), move |cursor| self.0.page(walk, cursor))
     }

@@ -25,6 +25,12 @@ use crate::shared::Shared;
 /// The number of keys that are read at a time.
 const PAGE: usize = 128;
 
+/// A position in a walk in order.
+pub(crate) enum OrderedCursor {
+    Start,
+    Remaining(Listed),
+}
+
 /// A position in an unordered walk.
 #[derive(Default)]
 pub(crate) struct Cursor<'a> {
@@ -40,19 +46,19 @@ pub(crate) struct Cursor<'a> {
 type Found = (SessionId, Option<Subject>);
 
 impl Shared {
-    /// Reads the next page of a walk in order, and returns the ids that are left unless it is the
-    /// last. There are none before the first page.
+    /// Reads the next page of a walk in order, and returns the position after it unless it is the
+    /// last.
     pub(crate) async fn page_in_order(
         &self,
-        rest: Option<Listed>,
-    ) -> Result<(Page, Option<Option<Listed>>), StoreError> {
-        let mut rest = match rest {
-            Some(rest) => rest,
-            None => Listed::after(None, self).await?,
+        cursor: OrderedCursor,
+    ) -> Result<(Page, Option<OrderedCursor>), StoreError> {
+        let mut rest = match cursor {
+            OrderedCursor::Start => Listed::after(None, self).await?,
+            OrderedCursor::Remaining(rest) => rest,
         };
 
         let page = rest.read(PAGE, self).await?;
-        let next = (page.len() == PAGE).then_some(Some(rest));
+        let next = (page.len() == PAGE).then_some(OrderedCursor::Remaining(rest));
         Ok((page, next))
     }
 

@@ -39,6 +39,7 @@ impl Status for RedisStore {
         let replies = join_all(queries).await;
 
         let mut status = StoreStatus::default();
+        let mut is_master_down = false;
         for (master, reply) in masters.iter().zip(replies) {
             match reply.unwrap_or_else(|| Err(timed_out())) {
                 Ok(own) => {
@@ -52,17 +53,19 @@ impl Status for RedisStore {
                     let why = error.in_words();
                     let warning = format!("the master {master} does not serve its sessions: {why}");
                     status.warnings.push(warning);
-                    // An empty list means ready, which the loads below have to confirm.
-                    status.obstacles = Some(Vec::new());
+                    is_master_down = true;
                 }
             }
         }
 
         // With a master down, the cluster may refuse all slots. One successful load rules that out.
-        if status.obstacles.is_some() {
+        if is_master_down {
             let random_id = || SessionId::generate(Shard::random());
             let load = |_| Box::pin(self.0.load(random_id(), client.deadline()));
             select_ok((0..SAMPLES).map(load)).await?;
+
+            // An empty list means ready.
+            status.obstacles = Some(Vec::new());
         }
         Ok(status)
     }

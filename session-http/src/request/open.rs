@@ -176,7 +176,7 @@ impl Transport {
         let presented = sessions.read_former(presented, self.cookie.former_values(head));
         // The browser may have a cookie that it did not send, which a new one would replace. A
         // browser that sends the cookie is inside its path, whatever the path looks like here.
-        let may_be_withheld =
+        let must_set_no_cookie =
             presented.is_empty() && (self.is_outside_cookie(head) || self.withholds_cookie(head));
 
         // Clients must see their own changes, even if they made them through another server and
@@ -184,11 +184,12 @@ impl Transport {
         let copies = sessions.store().facts().copies;
         let marker = copies.and_then(|_| self.cookie.marker_value(Marker::Changed, head));
         let bits = marker.and_then(|hex| u64::from_str_radix(str::from_utf8(hex).ok()?, 16).ok());
+        let has_just_written = marker.is_some();
 
         self.present_legacy_cookie(presented, sessions, head)
-            .past_copies(marker.is_some())
+            .past_copies(has_just_written)
             .with_last_revision(bits.map(Revision::from_u64))
-            .without_answer(may_be_withheld)
+            .without_answer(must_set_no_cookie)
     }
 
     fn has_cookie_of_another_key(&self, sessions: &Sessions, head: &Head) -> bool {

@@ -39,7 +39,8 @@ impl<'t> Exchange<'t> {
         let is_personal = commit.was_used || commit.may_be_used_later || is_by_token;
 
         let needs_token = commit.was_used || !matches!(commit.cookie, CookieAction::Keep);
-        if needs_token && self.write_token(sessions(), commit, headers) {
+        let sets_cookie_or_token = needs_token && self.write_token(sessions(), commit, headers);
+        if sets_cookie_or_token {
             // A cache must never replay one client's token or cookie to another.
             caching::forbid(headers);
         } else if is_personal || commit.has_link {

@@ -312,8 +312,8 @@ impl Reloading {
         loop {
             tokio::time::sleep(RELOAD).await;
             match self.reload().await {
-                Ok(true) => tracing::info!("loaded new certificates"),
-                Ok(false) => logged = None,
+                Ok(has_changed) if has_changed => tracing::info!("loaded new certificates"),
+                Ok(_) => logged = None,
                 Err(error) => {
                     // The words of a failed start, which include the causes.
                     let error = config(error).in_words();

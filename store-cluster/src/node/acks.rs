@@ -43,11 +43,19 @@ impl WriteAck {
 /// The acknowledgements that each kind of call waits for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Acknowledgements {
-    /// `None` by default: a write needs one peer, and [waits](Acks::wait_for_reached) for the rest.
-    pub(crate) writes: Option<WriteAck>,
+    pub(crate) writes: AckPolicy,
     /// For `delete` and `revoke`.
     pub(crate) ends: WriteAck,
     pub(crate) touches: WriteAck,
+}
+
+/// The acknowledgements that a call waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AckPolicy {
+    /// One is required, and the other reachable peers get half the timeout.
+    Reachable,
+    /// These are required, and no others are awaited.
+    Required(WriteAck),
 }
 
 /// The acknowledgements of the peers, and the calls that wait for them.

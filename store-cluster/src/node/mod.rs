@@ -8,8 +8,8 @@ mod ready;
 mod start;
 mod status;
 
-pub(crate) use self::acks::Acknowledgements;
 pub use self::acks::WriteAck;
+pub(crate) use self::acks::{AckPolicy, Acknowledgements};
 pub(crate) use self::driver::{EVENTS, Node};
 pub use self::start::Obstacle;
 pub(crate) use self::start::Start;

@@ -52,9 +52,10 @@ impl Node {
                 is_linked.then(|| self.result_of(replica.catch_up(now, effects)))
             });
 
-            // `false` means that a link closed or the wait timed out. The next tick tries again.
+            // It is uncertain if a link closed or the wait timed out. The next tick tries again.
             if let Some(lookup) = lookup
-                && lookup.await.unwrap_or(false)
+                && let Ok(is_certain) = lookup.await
+                && is_certain
             {
                 break;
             }

@@ -278,8 +278,11 @@ fn entries(
             .filter(|key| cipher.has_key(&key.id) == is_known);
         keys.filter_map(|key| key.generation).max()
     };
+    let newest_known = newest(true);
+    let newest_unknown = newest(false);
+
     // The newest key that this server lacks must be older than the newest that it has.
-    if newest(false).is_some() && newest(false) >= newest(true) {
+    if newest_unknown.is_some() && newest_unknown >= newest_known {
         return Err(NOT_THE_NEWEST);
     }
 
@@ -300,7 +303,7 @@ fn entries(
             return Err(NOT_ANNOUNCED);
         }
 
-        let next = newest(true).unwrap_or(0).saturating_add(1);
+        let next = newest_known.unwrap_or(0).saturating_add(1);
         key.generation = Some(generation(listed, &key.id).or(earlier).unwrap_or(next));
     }
     Ok(own)

@@ -146,8 +146,8 @@ pub(super) const OF_NODES: [Mutation; 33] = [
     Mutation {
         wrong: "a write waits for one node alone",
         file: "store.rs",
-        line: "if ack.is_none() {",
-        instead: "if !BROKEN && ack.is_none() {",
+        line: "acks.wait_for_reached(seq, limit / 2).await;",
+        instead: "if !BROKEN { acks.wait_for_reached(seq, limit / 2).await; }",
     },
     Mutation {
         wrong: "a restarted node knows nothing of lost nodes",

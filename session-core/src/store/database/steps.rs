@@ -101,6 +101,15 @@ pub(super) enum Attempt {
     Conflicted,
 }
 
+/// The outcome of taking steps in one statement.
+enum Swapped {
+    Written,
+    /// Overtaken: another transaction may still hold a lock.
+    Aborted,
+    /// Nothing was written, so it is safe to try a transaction.
+    Declined,
+}
+
 /// Takes the steps of several callers, one after the other, in one transaction.
 #[derive(Debug)]
 pub(super) struct Steps<D> {
@@ -166,25 +175,17 @@ impl<D: Database> Steps<D> {
         Ok((transaction, !written.is_empty()))
     }
 
-    /// Takes steps in one statement, on their callers' copies, or else in one transaction. Returns
-    /// `false` if another transaction came first.
+    /// Takes steps in one statement, on their callers' copies, or else in one transaction.
     async fn swap_or_take(
         &self,
         steps: &[Arc<Step>],
         deadline: Deadline,
-    ) -> Result<bool, BatchFailure> {
-        if let Some(swaps) = swaps(steps, MAX_WRITE_BYTES.min(self.limits.bytes)) {
-            let swapping = unless_overtaken(self.database.swap(&swaps));
-            match within(self.name, deadline, swapping).await {
-                Ok(Some(true)) => return Ok(true),
-                // Overtaken. A transaction of them all would wait for the same lock again.
-                Ok(None) => return Ok(false),
-                // A condition failed, or the database does not implement `swap`.
-                Ok(Some(false)) => {}
-                // The database refused the statement, so it is safe to try a transaction.
-                Err(error) if matches!(error.kind(), ErrorKind::Full | ErrorKind::Config) => {}
-                Err(error) => return Err(BatchFailure::All(error.unknown())),
-            }
+    ) -> Result<Attempt, BatchFailure> {
+        match self.swap(steps, deadline).await? {
+            Swapped::Written => return Ok(Attempt::Committed),
+            // A transaction of them all would wait for the same lock again.
+            Swapped::Aborted => return Ok(Attempt::Blocked),
+            Swapped::Declined => {}
         }
 
         // Breaking up the batch costs a transaction for each step, one after the other. That pays
@@ -192,12 +193,31 @@ impl<D: Database> Steps<D> {
         let mut backoff = Backoff::new();
         for _ in 0..BATCH_ATTEMPTS {
             match self.take(steps, deadline).await? {
-                Attempt::Committed => return Ok(true),
-                Attempt::Blocked => break,
+                attempt @ (Attempt::Committed | Attempt::Blocked) => return Ok(attempt),
                 Attempt::Conflicted => backoff.pause().await,
             }
         }
-        Ok(false)
+        Ok(Attempt::Conflicted)
+    }
+
+    /// Takes steps in one statement, on their callers' copies.
+    async fn swap(&self, steps: &[Arc<Step>], deadline: Deadline) -> Result<Swapped, BatchFailure> {
+        let Some(swaps) = swaps(steps, MAX_WRITE_BYTES.min(self.limits.bytes)) else {
+            return Ok(Swapped::Declined);
+        };
+
+        let swapping = unless_overtaken(self.database.swap(&swaps));
+        match within(self.name, deadline, swapping).await {
+            Ok(Some(true)) => Ok(Swapped::Written),
+            // A condition failed, or the database does not implement `swap`.
+            Ok(Some(false)) => Ok(Swapped::Declined),
+            Ok(None) => Ok(Swapped::Aborted),
+            // The database refused the statement.
+            Err(error) if matches!(error.kind(), ErrorKind::Full | ErrorKind::Config) => {
+                Ok(Swapped::Declined)
+            }
+            Err(error) => Err(BatchFailure::All(error.unknown())),
+        }
     }
 
     /// Takes steps in one transaction.
@@ -325,8 +345,8 @@ pub(super) async fn read(
 
 impl<D: Database> BatchSender for Steps<D> {
     type Operation = Arc<Step>;
-    /// `false` if another transaction came first, and the step has yet to be taken.
-    type Answer = bool;
+    /// Unless it is committed, the step has yet to be taken.
+    type Answer = Attempt;
     type Connection = ();
 
     fn store(&self) -> &'static str {
@@ -361,14 +381,14 @@ impl<D: Database> BatchSender for Steps<D> {
         &self,
         (): (),
         steps: &[Arc<Step>],
-    ) -> Result<Vec<Result<bool, StoreError>>, BatchFailure> {
+    ) -> Result<Vec<Result<Attempt, StoreError>>, BatchFailure> {
         let deadline = steps
             .iter()
             .map(|step| step.deadline)
             .max()
             .ok_or_else(|| BatchFailure::All(timed_out(self.name)))?;
-        let is_taken = self.swap_or_take(steps, deadline).await?;
-        Ok(steps.iter().map(|_| Ok(is_taken)).collect())
+        let attempt = self.swap_or_take(steps, deadline).await?;
+        Ok(steps.iter().map(|_| Ok(attempt)).collect())
     }
 }
 

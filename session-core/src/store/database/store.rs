@@ -200,9 +200,8 @@ impl<D: Database> DatabaseStore<D> {
         });
 
         let taking = async {
-            // A batch returns `false` if another transaction came first.
             if self.contended.is_taken(&shard)
-                || !self.steps.call(Arc::clone(&step), deadline).await?
+                || self.steps.call(Arc::clone(&step), deadline).await? != Attempt::Committed
             {
                 Box::pin(self.step_alone(step)).await?;
             }

@@ -84,6 +84,14 @@ struct Disagreement {
     warning: Option<String>,
 }
 
+/// The outcome of choosing a master by the sentinels' answers.
+enum Election {
+    Master(Address),
+    /// No address has won. The text says which sentinel names which.
+    Disputed(String),
+    NoAnswer,
+}
+
 impl Sentinels {
     pub(crate) fn new(
         addresses: Vec<Address>,
@@ -116,8 +124,11 @@ impl Sentinels {
         }
         self.warn_if_single();
 
-        let elected = self.elect(last).await;
-        elected.unwrap_or_else(|| Err(unavailable("no sentinel answers")))
+        match self.elect(last).await {
+            Election::Master(master) => Ok(master),
+            Election::Disputed(disagreement) => Err(unavailable(disagreement)),
+            Election::NoAnswer => Err(unavailable("no sentinel answers")),
+        }
     }
 
     /// Closes a connection once its server is no longer the master: rule 5. Even calls in flight
@@ -175,10 +186,10 @@ impl Sentinels {
                 return;
             };
             match self.elect(Some(&connection)).await {
-                Some(Ok(master)) if master == *connection.address() => {}
-                Some(_) => return connection.close(),
+                Election::Master(master) if master == *connection.address() => {}
+                Election::Master(_) | Election::Disputed(_) => return connection.close(),
                 // Without sentinels, there is no fail-over either.
-                None => {}
+                Election::NoAnswer => {}
             }
         }
     }
@@ -227,8 +238,8 @@ impl Sentinels {
         }
     }
 
-    /// Chooses the master by the last answers. `None` if there are none.
-    async fn elect(&self, last: Option<&Connection>) -> Option<Result<Address, StoreError>> {
+    /// Chooses the master by the last answers.
+    async fn elect(&self, last: Option<&Connection>) -> Election {
         let (sentinels, reports): (Vec<_>, Vec<_>) = self
             .known()
             .into_iter()
@@ -238,7 +249,7 @@ impl Sentinels {
         let disagreement = describe_disagreement(&sentinels, &reports);
         self.note_disagreement(disagreement.as_deref());
         if reports.is_empty() {
-            return None;
+            return Election::NoAnswer;
         }
 
         let votes = one_for_each_voter(&sentinels, &reports);
@@ -256,7 +267,9 @@ impl Sentinels {
         let master = loop {
             match choose(&votes, last.map(Connection::address), &probed) {
                 Choice::Master(master) => break master,
-                Choice::Undecided => return Some(Err(unavailable(disagreement?))),
+                Choice::Undecided => {
+                    return disagreement.map_or(Election::NoAnswer, Election::Disputed);
+                }
                 Choice::Probe(address) => {
                     let found = self.probe(&address).await;
                     probed.insert(address, found);
@@ -268,7 +281,7 @@ impl Sentinels {
         for (sentinel, report) in sentinels.iter().zip(&reports) {
             sentinel.set_outvoted(report, is_outvoted(report, &votes, &master));
         }
-        Some(Ok(master))
+        Election::Master(master)
     }
 
     /// Finds out whether an address answers as a master, and notes whether it is silent.
