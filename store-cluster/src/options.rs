@@ -393,7 +393,8 @@ impl ClusterStoreBuilder {
         let name = name.ok_or_else(|| config("node: a name has 1 to 64 printable characters"))?;
         let security = self.load_security(cluster).await?;
 
-        // Random, because a node remembers nothing of its last run, and must not be taken for it.
+        // Random, because a node remembers nothing of its last incarnation, and must not be taken
+        // for it.
         let incarnation = Revision::random().to_u64();
         let clock = self.facts.clock.local();
         Ok(LocalNode {

@@ -188,8 +188,9 @@ impl ClusterStore {
         (max < usize::MAX).then_some(max)
     }
 
-    /// Returns this node's version vector: for each run of a node, the number of its last change
-    /// that has arrived here. A run numbers its changes from 1, and they arrive without a gap.
+    /// Returns this node's version vector: for each incarnation (start) of a node, the number of
+    /// its last change that has arrived here. Each numbers its changes from 1, and they arrive
+    /// without a gap.
     ///
     /// Two nodes with equal version vectors have the same changes. Touches are counted when they
     /// are replicated, within about a second.

@@ -235,7 +235,7 @@ impl PollState {
         let older = self.published.iter().take_while(|(at, ..)| *at <= since);
         if reply.older != older.count() {
             reply = self.read(oldest, oldest).await?;
-            // After a fail-over, some may be gone.
+            // After a failover, some may be gone.
             let stored = BTreeSet::from_iter(&reply.notifications);
             self.published
                 .retain(|published| stored.contains(published));

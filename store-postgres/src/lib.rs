@@ -22,9 +22,9 @@
 //! **server's clock**, which is read in each step once the row is locked.
 //!
 //! Acknowledged changes are as durable as other commits of the server. The last moments may be lost
-//! if `synchronous_commit` is off, or after a fail-over to an asynchronous replica. With
+//! if `synchronous_commit` is off, or after a failover to an asynchronous replica. With
 //! [`unlogged`](PostgresStoreBuilder::unlogged) tables, a crash loses all sessions, and so does
-//! every fail-over.
+//! every failover.
 //!
 //! If the server becomes read-only, as in a planned switchover, pages can still be read, and
 //! changes fail. Connections are then replaced twice a second, so that they follow the address to

@@ -237,7 +237,7 @@ impl RedisStoreBuilder {
     /// change all the same, so the response to a renewal that fails sets the new cookie. Only the
     /// renewal of tokens succeeds, because an error could not carry the new ones.
     ///
-    /// This makes it less likely that a fail-over loses a change, but not impossible: Redis may
+    /// This makes it less likely that a failover loses a change, but not impossible: Redis may
     /// promote a replica that has not received it.
     pub const fn replicas_ack(mut self, replicas: u32) -> Self {
         self.replicas = replicas;

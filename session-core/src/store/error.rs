@@ -113,7 +113,7 @@ impl StoreError {
     }
 
     /// Marks the error of a change that the primary has applied, but too few replicas have
-    /// received. Its outcome is unknown, because a fail-over may still undo it. The client of a
+    /// received. Its outcome is unknown, because a failover may still undo it. The client of a
     /// renewal gets the new secret, so never mark a change that the primary has refused.
     #[must_use]
     pub fn unreplicated(mut self) -> Self {

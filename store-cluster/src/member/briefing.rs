@@ -13,8 +13,8 @@ use crate::replica::OldCopies;
 use crate::state::{Incarnation, VersionVector};
 use crate::wire::{Reader, WireError, Writer};
 
-/// The maximum number of [`Runs`].
-const MAX_RUNS: usize = 1024;
+/// The maximum number of [`Incarnations`].
+const MAX_INCARNATIONS: usize = 1024;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Briefing {
@@ -22,18 +22,18 @@ pub(crate) struct Briefing {
     pub(crate) time: Option<Timestamp>,
     /// The nodes that are not gone, each with the number of updates for which it has been down.
     pub(crate) present: Vec<(Peer, u64)>,
-    pub(super) left: Runs,
-    pub(super) barred: Runs,
+    pub(super) left: Incarnations,
+    pub(super) barred: Incarnations,
     /// `None` from Release 6 and earlier.
     pub(crate) old_copies: Option<OldCopies>,
 }
 
-/// The latest runs that have ended in some way. Each has a number above all that were known then,
-/// so that all nodes keep the same ones.
+/// The latest incarnations that have ended in some way. Each has a number above all that were known
+/// then, so that all nodes keep the same ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Runs(VersionVector);
+pub(super) struct Incarnations(VersionVector);
 
-impl Runs {
+impl Incarnations {
     pub(super) fn contains(&self, peer: &Peer) -> bool {
         self.0.contains_key(&Incarnation(peer.incarnation))
     }
@@ -44,11 +44,11 @@ impl Runs {
         self.trim();
     }
 
-    /// Adds the runs that another node knows. Returns true if that has changed anything.
+    /// Adds the incarnations that another node knows. Returns true if that has changed anything.
     pub(super) fn merge(&mut self, other: &Self) -> bool {
         let before = self.0.clone();
-        for (run, number) in &other.0 {
-            let known = self.0.entry(*run).or_default();
+        for (id, number) in &other.0 {
+            let known = self.0.entry(*id).or_default();
             *known = (*known).max(*number);
         }
         self.trim();
@@ -56,17 +56,17 @@ impl Runs {
     }
 
     fn trim(&mut self) {
-        if self.0.len() > MAX_RUNS {
-            let mut runs: Vec<_> = self.0.iter().map(|(run, number)| (*number, *run)).collect();
-            runs.sort_unstable();
-            let latest = runs.into_iter().rev().take(MAX_RUNS);
-            self.0 = latest.map(|(number, run)| (run, number)).collect();
+        if self.0.len() > MAX_INCARNATIONS {
+            let mut numbered: Vec<_> = self.0.iter().map(|(id, number)| (*number, *id)).collect();
+            numbered.sort_unstable();
+            let latest = numbered.into_iter().rev().take(MAX_INCARNATIONS);
+            self.0 = latest.map(|(number, id)| (id, number)).collect();
         }
     }
 }
 
 impl Briefing {
-    /// Returns true if runs were forgotten or replaced, and the sender does not say when.
+    /// Returns true if incarnations were forgotten or replaced, and the sender does not say when.
     pub(crate) fn has_undated_losses(&self) -> bool {
         self.old_copies.is_none() && !self.barred.0.is_empty()
     }
@@ -108,8 +108,8 @@ impl Briefing {
             present.push((peer, reader.seq()?));
         }
 
-        let left = Runs(reader.versions()?);
-        let barred = Runs(reader.versions()?);
+        let left = Incarnations(reader.versions()?);
+        let barred = Incarnations(reader.versions()?);
         let mut old_copies = None;
         if !reader.is_empty() {
             old_copies = Some(OldCopies {
@@ -171,14 +171,17 @@ mod tests {
 
     #[test]
     fn nodes_keep_the_same_latest_runs() {
-        let mut behind = Runs::default();
+        let mut behind = Incarnations::default();
         behind.insert(&peer(5_000));
         let mut ahead = behind.clone();
-        for incarnation in 0..MAX_RUNS as u64 {
+        for incarnation in 0..MAX_INCARNATIONS as u64 {
             ahead.insert(&peer(incarnation));
         }
 
-        assert!(!ahead.merge(&behind), "a run that was dropped stays so");
+        assert!(
+            !ahead.merge(&behind),
+            "an incarnation that was dropped stays so"
+        );
         assert!(behind.merge(&ahead));
         assert_eq!(behind, ahead);
         assert!(ahead.contains(&peer(0)) && !ahead.contains(&peer(5_000)));

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::net::{NodeName, Peer};
 
-/// A run of a node, and the number of times that it has returned after the others had declared it
-/// down. Unlike a restarted node, one that returns still has its sessions.
+/// An incarnation of a node, and the number of times that it has returned after the others had
+/// declared it down. Unlike a restarted node, one that returns still has its sessions.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Member {
     pub(super) peer: Peer,
@@ -20,7 +20,7 @@ impl Member {
         Self { peer, returns: 0 }
     }
 
-    /// Returns the identity that follows this one, for the same run.
+    /// Returns the identity that follows this one, for the same incarnation.
     pub(super) fn next(&self, peer: Peer) -> Option<Self> {
         let returns = self.returns.checked_add(1)?;
         Some(Self { peer, returns })
@@ -33,10 +33,10 @@ impl fmt::Debug for Member {
     }
 }
 
-/// Only the latest run of a node is a member.
+/// Only the latest incarnation of a node is a member.
 impl Identity for Member {
     // foca keeps one member for each `Addr`. With the name, a restarted node replaces its earlier
-    // run even if its network address has changed.
+    // incarnation even if its network address has changed.
     type Addr = NodeName;
 
     fn renew(&self) -> Option<Self> {

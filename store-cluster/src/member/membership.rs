@@ -167,7 +167,7 @@ impl Membership {
 
     /// Adds a peer that was just reached to the roster, and announces this node to it.
     fn add_found(&mut self, found: Peer) {
-        // This run may have corrected its start time to be accepted.
+        // This incarnation may have corrected its start time to be accepted.
         let own = self.mesh.peer();
         if own != self.foca.identity().peer
             && let Some(identity) = self.foca.identity().next(own)
@@ -234,8 +234,8 @@ impl Membership {
         addrs.extend(admitted.map(|peer| peer.addr));
         addrs.extend(self.seeds.addrs());
         addrs.remove(&self.mesh.local.peer.addr);
-        // Close the link to a replaced run whose process still lives. Otherwise the protocol would
-        // reject it, and it would try again at once, in an endless loop.
+        // Close the link to a replaced incarnation whose process still lives. Otherwise the
+        // protocol would reject it, and it would try again at once, in an endless loop.
         self.mesh
             .set_addrs(&addrs, |peer| self.roster.lock().admit(peer).is_ok());
 

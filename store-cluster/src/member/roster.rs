@@ -1,6 +1,6 @@
 //! The list of the cluster's other nodes.
 //!
-//! A `Peer` is one *run* of a node: a restart keeps the name, but has a new incarnation. A run that
+//! A `Peer` is one *incarnation* of a node: a restart keeps the name, but is a new one. A peer that
 //! is *down* may return, and so may one that was down for so long that it is *dropped*. One that is
 //! *gone* is refused: it has *left*, or it was forgotten or replaced, and is *barred*.
 //! `membership.rs` and the briefings of peers keep the list up to date, and the handshake consults
@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 
 use session_core::Timestamp;
 
-use super::briefing::{Briefing, Runs};
+use super::briefing::{Briefing, Incarnations};
 use crate::net::{MAX_NODES, NodeName, Peer, Refusal};
 use crate::replica::Presence;
 use crate::state::Incarnation;
@@ -30,16 +30,17 @@ const MAX_DIALLED: usize = 8;
 /// The number of updates for which a dropped node is dialled in its turn: about five seconds.
 const TURN: u64 = 50;
 
-/// The latest run of each node, and its presence. Every method that changes the list returns the
-/// changes. There is no clock.
+/// The latest incarnation of each node, and its presence. Every method that changes the list
+/// returns the changes. There is no clock.
 #[derive(Debug, Default)]
 pub(crate) struct Roster {
     nodes: BTreeMap<NodeName, Entry>,
-    left: Runs,
+    left: Incarnations,
     /// These may still run, with sessions that have ended. They have a list of their own, so that
     /// no number of updates displaces them.
-    barred: Runs,
-    /// The runs that get this node's changes. They are up, whatever the membership protocol says.
+    barred: Incarnations,
+    /// The incarnations that get this node's changes. They are up, whatever the membership protocol
+    /// says.
     reached: BTreeSet<Incarnation>,
     /// Raised whenever a briefing has news.
     version: u64,
@@ -68,7 +69,7 @@ impl Entry {
 pub(crate) type Change = (Peer, Presence);
 
 impl Roster {
-    /// Returns an error if this run of a node may not take part.
+    /// Returns an error if this incarnation of a node may not take part.
     pub(crate) fn admit(&self, peer: &Peer) -> Result<(), Refusal> {
         if self.presence(peer) == Presence::Gone {
             Err(Refusal::Retired)
@@ -79,15 +80,15 @@ impl Roster {
         }
     }
 
-    /// Returns the start of another run of the peer's node, if that alone keeps the peer out, and
-    /// may be due to a wrong clock: the other run is not known to live.
+    /// Returns the start of another incarnation of the peer's node, if that alone keeps the peer
+    /// out, and may be due to a wrong clock: the other incarnation is not known to live.
     pub(crate) fn rival_start(&self, peer: &Peer) -> Option<Timestamp> {
         let rival = self.nodes.get(&peer.node)?;
         let lives = rival.presence == Presence::Up && rival.peer.addr != peer.addr;
         (!self.knows(peer) && !lives).then(|| rival.peer.started_at())
     }
 
-    /// Returns true if this run is or was a member.
+    /// Returns true if this incarnation is or was a member.
     pub(crate) fn knows(&self, peer: &Peer) -> bool {
         self.entry_of(peer).is_some() || self.is_over(peer)
     }
@@ -210,9 +211,9 @@ impl Roster {
             changes = self.mark_gone();
         }
 
-        // Hearsay replaces no run.
+        // Hearsay replaces no incarnation.
         for (peer, absence) in &briefing.present {
-            // A dropped run stays so, unless the peer has heard from it a moment ago.
+            // A dropped incarnation stays so, unless the peer has heard from it a moment ago.
             if self.presence(peer) == Presence::Dropped && *absence >= LOST {
                 continue;
             }
@@ -229,23 +230,23 @@ impl Roster {
         changes
     }
 
-    /// Returns the presence of this run of a node.
+    /// Returns the presence of this incarnation of a node.
     pub(crate) fn presence(&self, peer: &Peer) -> Presence {
         match self.nodes.get(&peer.node) {
             Some(known) if known.peer.incarnation == peer.incarnation => known.presence,
             Some(known) if known.peer.replaces(peer) => Presence::Gone,
             _ if self.is_over(peer) => Presence::Gone,
-            // The list has not heard of this run yet.
+            // The list has not heard of this incarnation yet.
             _ => Presence::Down,
         }
     }
 
-    /// Returns true if this run has said goodbye.
+    /// Returns true if this incarnation has said goodbye.
     pub(crate) fn has_left(&self, peer: &Peer) -> bool {
         self.left.contains(peer)
     }
 
-    /// Returns true if the node's latest run has left or was forgotten.
+    /// Returns true if the node's latest incarnation has left or was forgotten.
     pub(crate) fn is_gone(&self, node: &NodeName) -> bool {
         self.nodes.contains_key(node) && !self.is_present(node)
     }
@@ -263,7 +264,7 @@ impl Roster {
             .filter(|peer| self.at(peer.addr) == Some(peer))
     }
 
-    /// Returns true if this run has been down for about a minute or more.
+    /// Returns true if this incarnation has been down for about a minute or more.
     pub(crate) fn is_long_lost(&self, peer: &Peer) -> bool {
         self.entry_of(peer)
             .is_some_and(|entry| entry.absence >= LONG_LOST)
@@ -280,7 +281,7 @@ impl Roster {
         former.into_iter().map(|entry| entry.peer.addr)
     }
 
-    /// Returns the run that was last seen at an address.
+    /// Returns the incarnation that was last seen at an address.
     pub(crate) fn at(&self, addr: SocketAddr) -> Option<&Peer> {
         let entries = self.nodes.values().filter(|entry| entry.peer.addr == addr);
         let last = entries.min_by_key(|entry| (entry.presence == Presence::Gone, entry.absence));
@@ -325,7 +326,7 @@ impl Roster {
         entry.filter(|entry| entry.peer.incarnation == peer.incarnation)
     }
 
-    /// Notes that a run has shown a sign of life, so many calls of `set_live` ago.
+    /// Notes that an incarnation has shown a sign of life, so many calls of `set_live` ago.
     fn heard_from(&mut self, peer: &Peer, ago: u64) {
         if let Some(entry) = self.nodes.get_mut(&peer.node)
             && entry.peer.incarnation == peer.incarnation
@@ -353,8 +354,9 @@ impl Roster {
         longest.map(|entry| &entry.peer)
     }
 
-    /// Adds or updates a run, which replaces any earlier run of its node. If `presence` is `None`,
-    /// a known run keeps its presence, and a new or a dropped one is down.
+    /// Adds or updates an incarnation, which replaces any earlier incarnation of its node. If
+    /// `presence` is `None`, a known incarnation keeps its presence, and a new or a dropped one is
+    /// down.
     fn update(&mut self, peer: &Peer, presence: Option<Presence>) -> Vec<Change> {
         if self.admit(peer).is_err() {
             return Vec::new();
@@ -372,7 +374,8 @@ impl Roster {
             return vec![(peer.clone(), presence)];
         }
 
-        // The new run is reported first. A replica without members would remove its tombstones.
+        // The new incarnation is reported first. A replica without members would remove its
+        // tombstones.
         let presence = presence.unwrap_or(Presence::Down);
         let mut changes = vec![(peer.clone(), presence)];
         if let Some(displaced) = self.displaced_by(peer).cloned() {
@@ -394,7 +397,8 @@ impl Roster {
         changes
     }
 
-    /// Returns the run that has to go for a new one: its predecessor, or one whose slot it needs.
+    /// Returns the incarnation that has to go for a new one: its predecessor, or one whose slot it
+    /// needs.
     fn displaced_by(&self, peer: &Peer) -> Option<&Peer> {
         if self.lacks_slot_for(peer) {
             return self.longest_lost();
@@ -403,7 +407,7 @@ impl Roster {
         present.find(|known| known.node == peer.node)
     }
 
-    /// Marks the runs as gone that have left or are barred.
+    /// Marks the incarnations as gone that have left or are barred.
     fn mark_gone(&mut self) -> Vec<Change> {
         let admitted = self.admitted().map(|entry| &entry.peer);
         let changes: Vec<_> = admitted

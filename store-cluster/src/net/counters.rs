@@ -16,7 +16,7 @@ pub struct RefusalCounts {
     pub handshake: u64,
     /// Peers whose clock differs too much.
     pub clock: u64,
-    /// Earlier runs of nodes that were restarted, and nodes that were forgotten.
+    /// Earlier incarnations of nodes that were restarted, and nodes that were forgotten.
     pub retired: u64,
     /// Connections beyond the maximum number.
     pub over_limit: u64,

@@ -280,7 +280,8 @@ impl ConnectError {
     }
 }
 
-/// Returns the start of the run in favour of which a reply refuses this one, if it names any.
+/// Returns the start of the incarnation in favour of which a reply refuses this one, if it names
+/// any.
 fn rival_start(reply: &Frame) -> Option<Timestamp> {
     let start = reply.body.strip_prefix(&[Refusal::Retired.code()])?;
     let start = Timestamp::from_millis(u64::from_be_bytes(*start.first_chunk()?));

@@ -23,7 +23,7 @@ pub(crate) mod kind {
     /// The first frame of each side.
     pub(crate) const HANDSHAKE: u8 = 0;
     /// The reply to a handshake that is refused: the code of the refusal. After that of `Retired`
-    /// may follow the start of the run that replaces the refused one, in milliseconds.
+    /// may follow the start of the incarnation that replaces the refused one, in milliseconds.
     pub(crate) const REFUSAL: u8 = 1;
     /// A sign of life: the sender's clock, in milliseconds.
     pub(crate) const PING: u8 = 2;

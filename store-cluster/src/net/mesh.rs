@@ -1,8 +1,8 @@
 //! The mesh: all links of a node.
 //!
 //! A *link* is the pair of connections to one address. The mesh only transports frames: `Node`, its
-//! `MeshHandler`, passes them to the replica and the membership. A *run* of a node lasts from one
-//! start to its end, and is identified by a random number, its *incarnation*.
+//! `MeshHandler`, passes them to the replica and the membership. An *incarnation* of a node lasts
+//! from one start to its end, and is identified by a random number.
 
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
@@ -34,21 +34,22 @@ const MAX_LINKS: usize = 2 * MAX_NODES;
 /// The receiver of everything that arrives over the mesh, and the source of the frames that it
 /// sends. The mesh's tasks call these methods, which must not block.
 pub(crate) trait MeshHandler: Send + Sync + 'static {
-    /// Returns an error if this run of a node may no longer take part.
+    /// Returns an error if this incarnation of a node may no longer take part.
     fn admit(&self, peer: &Peer) -> Result<(), Refusal>;
     /// Returns whom this node expects at an address, unless any node is welcome there.
     fn search(&self, addr: SocketAddr) -> Option<Search>;
     /// Returns true if a caller's search is meant for this node.
     fn is_sought(&self, caller: &Peer, search: &Search) -> bool;
-    /// Returns the start of another run, if that alone keeps the peer out.
+    /// Returns the start of another incarnation, if that alone keeps the peer out.
     fn rival_start(&self, peer: &Peer) -> Option<Timestamp>;
-    /// Reports that the start of another run alone keeps this one out.
+    /// Reports that the start of another incarnation alone keeps this one out.
     fn outranked(&self, rival_start: Timestamp);
     /// Reports that a peer was reached at its address.
     fn peer_found(&self, peer: &Peer);
     /// Reports that a peer has left for good.
     fn peer_left(&self, peer: &Peer);
-    /// Reports that a peer refuses this run of the node for ever: it was replaced or forgotten.
+    /// Reports that a peer refuses this incarnation of the node for ever: it was replaced or
+    /// forgotten.
     fn retired(&self);
     /// Receives a datagram of the membership protocol.
     fn datagram_received(&self, datagram: Bytes);
@@ -67,7 +68,7 @@ pub(crate) trait MeshHandler: Send + Sync + 'static {
 /// The identity and the configuration of this node, as it presents them to its peers.
 pub(crate) struct LocalNode {
     pub(crate) cluster: Box<str>,
-    /// This run as it has started. [`Mesh::peer`] has its corrected start time.
+    /// This incarnation as it has started. [`Mesh::peer`] has its corrected start time.
     pub(crate) peer: Peer,
     pub(crate) terms: ClusterTerms,
     pub(crate) clock: Arc<dyn Clock>,
@@ -122,12 +123,12 @@ impl Mesh {
         })
     }
 
-    /// Returns this run as its peers know it.
+    /// Returns this incarnation as its peers know it.
     pub(crate) fn peer(&self) -> Peer {
         self.local.peer.with_start(self.start_time.get())
     }
 
-    /// Makes this run replace one that claims to have started later.
+    /// Makes this incarnation replace one that claims to have started later.
     pub(crate) fn outrank(&self, rival_start: Timestamp) {
         self.start_time.move_past(rival_start);
     }

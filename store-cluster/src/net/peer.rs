@@ -47,14 +47,14 @@ impl<'de> Deserialize<'de> for NodeName {
     }
 }
 
-/// One run of a node. A restart begins with an empty memory, and is another run.
+/// One incarnation of a node. A restart begins with an empty memory, and is another one.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Peer {
     pub(crate) node: NodeName,
-    /// A random number for each run, so that operation numbers are never reused.
+    /// A random number, drawn at each start, so that operation numbers are never reused.
     pub(crate) incarnation: u64,
-    /// The start of the process, in milliseconds by its own clock. Of two runs of one node, the
-    /// later is valid. A run may correct it: see `start_time.rs`.
+    /// The start of the process, in milliseconds by its own clock. Of two incarnations of one node,
+    /// the later is valid. An incarnation may correct it: see `start_time.rs`.
     started_at: u64,
     /// The address at which other nodes reach it.
     pub(crate) addr: SocketAddr,
@@ -83,7 +83,7 @@ impl Peer {
         Self::new(self.node.clone(), self.incarnation, started_at, self.addr)
     }
 
-    /// Returns true if this is a later run of the same node than `other`.
+    /// Returns true if this is a later incarnation of the same node than `other`.
     pub(crate) fn replaces(&self, other: &Self) -> bool {
         self.node == other.node
             && (self.started_at, self.incarnation) > (other.started_at, other.incarnation)

@@ -17,7 +17,7 @@ const MAX_ADDRS: u8 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Search {
-    /// The run that the caller has last known at the address. 0 if there is none.
+    /// The incarnation that the caller has last known at the address. 0 if there is none.
     pub(crate) incarnation: u64,
     pub(crate) node: Option<NodeName>,
     /// The caller's seeds, and the addresses of its peers.

@@ -1,7 +1,8 @@
-//! The start time of this run, which orders it among the runs of its node.
+//! The start time of this incarnation, which orders it among the incarnations of its node.
 //!
 //! It comes from the wall clock, which is often wrong at boot. A start that seems to lie in the
-//! future would lock later runs out, and one in the past would lose against earlier runs.
+//! future would lock later incarnations out, and one in the past would lose against earlier
+//! incarnations.
 
 use std::time::Duration;
 
@@ -55,7 +56,7 @@ impl StartTime {
         self.state.lock().epoch = None;
     }
 
-    /// Moves the start past that of an earlier run.
+    /// Moves the start past that of an earlier incarnation.
     pub(super) fn move_past(&self, other: Timestamp) {
         let mut state = self.state.lock();
         state.at = state.at.max(other.shifted(1));

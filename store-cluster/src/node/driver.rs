@@ -59,7 +59,7 @@ pub(crate) struct Node {
     lookups: Mutex<BTreeMap<LookupId, oneshot::Sender<bool>>>,
     /// The last briefing on each link whose peer understands them, by the peer's incarnation.
     pub(super) briefed: Mutex<BTreeMap<u64, Option<Edition>>>,
-    /// The last node that has called this one by its name in vain, and the uptime then.
+    /// The last peer that looked for this node by name and was refused, and the uptime then.
     pub(super) last_caller: Mutex<Option<(SocketAddr, Duration)>>,
     pub(super) is_ready: watch::Sender<bool>,
     /// True if this node has looked for others, and found none with sessions.
@@ -316,7 +316,8 @@ impl MeshHandler for Node {
     }
 
     fn outranked(&self, rival_start: Timestamp) {
-        // A run that has served may really be the earlier one, and hold sessions that have ended.
+        // An incarnation that has served may really be the earlier one, and hold sessions that have
+        // ended.
         if !*self.is_ready.borrow() {
             self.mesh.outrank(rival_start);
             self.is_retired.store(false, Ordering::Relaxed);
@@ -332,7 +333,8 @@ impl MeshHandler for Node {
     }
 
     fn retired(&self) {
-        // Nobody must copy its sessions any more. A run that has not served may yet be outranked.
+        // Nobody must copy its sessions any more. A node that was never ready keeps its port: it
+        // can correct its start time and rejoin.
         if *self.is_ready.borrow() {
             self.mesh.close();
         }

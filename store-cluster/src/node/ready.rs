@@ -1,5 +1,5 @@
 //! Readiness: a node may serve once it holds all sessions and receives every change, and until
-//! another run replaces it.
+//! another incarnation replaces it.
 //!
 //! There are two stages. `Replica::is_ready` means that all sessions were fetched.
 //! `Node::is_ready`, which the application sees, also waits for the changes that peers made

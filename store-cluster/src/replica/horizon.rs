@@ -1,10 +1,10 @@
 //! The horizon, which makes old copies harmless.
 //!
-//! A run that is given up without having left may still hand its *old copy* of the sessions to some
-//! node. That copy can revive only sessions that existed when the run was last alive. So for the
-//! sessions that were created up to the *horizon*, tombstones and the names of removed entries stay
-//! until the deadline. Two kinds are too many to keep, and harmless: a visitor's session that a
-//! sign-in has replaced, and a flash message.
+//! An incarnation that is given up without having left may still hand its *old copy* of the
+//! sessions to some node. That copy can revive only sessions that existed when the incarnation was
+//! last alive. So for the sessions that were created up to the *horizon*, tombstones and the names
+//! of removed entries stay until the deadline. Two kinds are too many to keep, and harmless: a
+//! visitor's session that a sign-in has replaced, and a flash message.
 //!
 //! All times here are those of the hybrid clock, in whole seconds: a row has no room for more.
 
@@ -15,14 +15,14 @@ use super::clock::{Now, seconds_of};
 use super::member::Presence;
 use crate::state::{Incarnation, VersionVector};
 
-/// The time beyond `max_skew` by which the horizon follows a run's last sign of life.
+/// The time beyond `max_skew` by which the horizon follows an incarnation's last sign of life.
 const MARGIN: Duration = Duration::from_secs(10);
 /// The creation time of a tombstone that no old copy needs. It is replicated like any other.
 pub(super) const BEYOND_HORIZON: u32 = u32::MAX;
 
 #[derive(Debug, Default)]
 pub(crate) struct Horizon {
-    /// 0 while no run was given up.
+    /// 0 while no incarnation was given up.
     time: u32,
     /// True if it has to move to the present, which only a ready replica knows.
     is_due: bool,

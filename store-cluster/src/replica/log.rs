@@ -60,7 +60,7 @@ impl Logs {
         }
 
         // Free memory once less than a quarter is in use, but leave room to grow. An empty log
-        // keeps none: there is one for each run that has ever written.
+        // keeps none: there is one for each incarnation that has ever written.
         let len = log.entries.len();
         if log.entries.capacity() > 4 * len {
             log.entries.shrink_to(2 * len);

@@ -252,7 +252,7 @@ impl Replica {
             .collect();
 
         // A sync does not say which origin has changed a key, so each key is logged for all of
-        // them. There can be many: every earlier run of a node is an origin, too.
+        // them. There can be many: every earlier incarnation of a node is an origin, too.
         let is_logged = received.len() * advanced.len() <= MAX_RECORDED;
         for (origin, seq) in advanced {
             if is_logged {

@@ -1,8 +1,8 @@
 //! Identities and stamps: who wrote a register, and when.
 
-/// One run of one node, from its start to its end: a random number, drawn at each start of the
+/// One lifetime of one node, from its start to its end: a random number, drawn at each start of the
 /// process. A node that starts has lost its memory, and must never reuse an operation number of an
-/// earlier run.
+/// earlier incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Incarnation(pub(crate) u64);
 

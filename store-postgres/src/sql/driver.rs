@@ -82,7 +82,7 @@ pub(crate) fn role(row: &PgRow) -> Result<Role, sqlx::Error> {
 /// Reads the columns of [`ROLE`] that begin at a position.
 pub(crate) fn role_at(row: &PgRow, at: usize) -> Result<Role, sqlx::Error> {
     match (row.try_get(at)?, row.try_get(at + 1)?) {
-        // After a fail-over, the name of the primary may lead to the old one for a while.
+        // After a failover, the name of the primary may lead to the old one for a while.
         (true, _) => Err(sqlx::Error::Io(io::Error::other(STANDBY))),
         (false, true) => Ok(Role::ReadOnly),
         (false, false) => Ok(Role::Primary),

@@ -70,7 +70,7 @@ impl FeedListener {
         let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
             let sent = async {
-                // Asked before the nonce is sent, so that a fail-over before this call is noticed.
+                // Asked before the nonce is sent, so that a failover before this call is noticed.
                 if client.slot_map_at(&connection).await? != *slot_map {
                     channel.is_outdated.notify_waiters();
                     return Err(unavailable("another master has taken over"));

@@ -130,7 +130,7 @@ async fn a_server_is_reached_by_its_socket_in_the_file_system() {
     assert!(live(&store, id).await.is_some());
 }
 
-/// As some services do before a planned fail-over.
+/// As some services do before a planned failover.
 #[tokio::test]
 async fn pages_are_read_while_a_server_holds_writes_back() {
     let (server, store) = start().await;

@@ -209,7 +209,7 @@ async fn an_outvoted_sentinel_is_reported_and_not_believed_when_the_others_fail(
     assert!(live(&store, id).await.is_some());
 }
 
-/// redis/go-redis#1019: only the last sentinel knows of the fail-over, and the old master goes on.
+/// redis/go-redis#1019: only the last sentinel knows of the failover, and the old master goes on.
 async fn fail_over_by_one_sentinel(shows_epochs: bool) {
     let old = RedisServer::start(&["--repl-diskless-sync-delay", "0"]);
     let new = replica_of(&old).await;

@@ -47,7 +47,7 @@
 //! | a store of another prefix on the same server | [`Suite::neighbour`], [`Suite::neighbour_at`] | clause 15 |
 //! | an opener that may be called again, on a single-threaded runtime | [`Suite::across_workers`] | clause 16 while a worker of actix-web is blocked, or has ended |
 //! | a store that holds a stated number of sessions | [`Suite::bounded`] | refusing as `Full` |
-//! | the store's server or file, and the faults to inject | [`Suite::surroundings`] | outage scenarios: connections that are dropped or refused, restarts, fail-overs, a frozen or a full server, damaged sessions. Mistakes that no other case finds show here. |
+//! | the store's server or file, and the faults to inject | [`Suite::surroundings`] | outage scenarios: connections that are dropped or refused, restarts, failovers, a frozen or a full server, damaged sessions. Mistakes that no other case finds show here. |
 //! | the word that calls go to different nodes of an eventually consistent cluster | [`Suite::across_nodes`] | leaving out what holds through one node alone |
 //! | something to be dropped after the last case, such as a container | [`Opened::holding`] | – |
 //! | a case of one's own | [`Suite::case`] | what the store promises besides |

@@ -3,7 +3,7 @@
 //! | module | for |
 //! |---|---|
 //! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/outages.md` |
-//! | [`switchovers`] | planned fail-overs under load, by the vendors' procedures |
+//! | [`switchovers`] | planned failovers under load, by the vendors' procedures |
 //! | [`operations`] | each operation of Redis and PostgreSQL, in outages beyond those scenarios |
 //! | [`late_changes`] | changes that arrive after their caller has given up |
 //! | [`bursts`] | many changes of one session at once, far from the store |

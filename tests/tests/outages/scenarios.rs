@@ -3,7 +3,7 @@
 //! `<store>::<scenario>` compares the outcomes. `timing::<store>::<scenario>` compares the waits
 //! too, and needs an idle machine. With `SESSION_TEST_WRITE=1`, it writes the cell instead.
 //!
-//! `then_a_failover::<store>::<scenario>` adds a fail-over. Most of these wait for a release.
+//! `then_a_failover::<store>::<scenario>` adds a failover. Most of these wait for a release.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,7 +70,7 @@ pub(crate) fn trials() -> Vec<Trial> {
 
 fn before_a_failover() -> Vec<Trial> {
     const NAME: &str = "then_a_failover";
-    // A file has no fail-over.
+    // A file has no failover.
     let stores = (1..table::COLUMNS).map(|column| (column, STORES[column]));
     let mut trials = Vec::new();
     for (column, (name, store)) in stores.chain([(1, SENTINEL)]) {

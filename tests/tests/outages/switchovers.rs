@@ -1,4 +1,4 @@
-//! Planned fail-overs while users sign in and out on two application servers.
+//! Planned failovers while users sign in and out on two application servers.
 //!
 //! An ordinary run has one on each kind of server. `timing::` has five in a row, and prints the
 //! figures of `docs/outages.md`.
@@ -66,7 +66,7 @@ impl Run {
 async fn sentinel(run: Run, pauses_writes: bool) {
     let mut servers = RedisSentinel::start();
     for sentinel in servers.sentinels() {
-        // Or a busy machine would cause fail-overs that nobody planned.
+        // Or a busy machine would cause failovers that nobody planned.
         for setting in ["down-after-milliseconds", "failover-timeout"] {
             retry_command(sentinel, &["SENTINEL", "SET", "main", setting, "60000"]);
         }
@@ -223,7 +223,7 @@ impl Load {
         let mut tasks = Vec::new();
         for store in [open().await, open().await] {
             let sessions = Sessions::shared_builder(store).without_log().build();
-            // Whoever signs out during a fail-over must have signed in before it.
+            // Whoever signs out during a failover must have signed in before it.
             for _ in 0..50 {
                 users.sign_in(&sessions).await;
             }
@@ -272,10 +272,7 @@ impl Load {
             requests.len(),
         );
         let has_recovered = requests.iter().rev().take(4).all(|(is_ok, _)| *is_ok);
-        assert!(
-            has_recovered,
-            "requests still fail after the last fail-over"
-        );
+        assert!(has_recovered, "requests still fail after the last failover");
         [lost, undone].concat()
     }
 }

@@ -270,7 +270,7 @@ pub(super) const OF_NODES: [Mutation; 33] = [
         instead: "if !BROKEN && forward.max(back) > tolerance {",
     },
     Mutation {
-        wrong: "a run that claims a start in the future locks its successors out",
+        wrong: "an incarnation that claims a start in the future locks its successors out",
         file: "node/driver.rs",
         line: "if !*self.is_ready.borrow() {",
         instead: "if !BROKEN && !*self.is_ready.borrow() {",

@@ -197,7 +197,7 @@ fn a_node_that_still_shakes_hands_is_not_dropped() {
 fn only_the_latest_dropped_nodes_are_remembered_and_two_are_dialled_at_a_time() {
     let mut roster = Roster::default();
     for number in 0..200 {
-        // The latest losses are the oldest runs, as on the other side of a partition.
+        // The latest losses are the oldest incarnations, as on the other side of a partition.
         roster.found(&peer(&format!("n{number}"), number, 1_000 - number));
         roster.set_live(&live(&[]));
         roster.drop_absent(1, |_| false);

@@ -36,13 +36,13 @@ pub(crate) use connector::Connector;
 pub(crate) struct Connection {
     address: Address,
     /// For plain reads, which go on while the server holds writes back, as it does before a planned
-    /// fail-over.
+    /// failover.
     reads: Batcher<PipelineSender>,
     /// For everything else; `None` if the server grants only one connection.
     writes: Option<Batcher<PipelineSender>>,
     /// Set if the server has `SET … IFEQ`, until it gets a replica.
     ifeq: Mutex<Option<Ifeq>>,
-    /// The server's clock. After a fail-over another server may answer, even at the same address.
+    /// The server's clock. After a failover another server may answer, even at the same address.
     pub(crate) clock: ServerClock,
     is_retired: AtomicBool,
     pub(crate) memory: Arc<Memory>,

@@ -143,7 +143,7 @@ fn is_replicated(reply: Option<Value>, required: u32) -> bool {
     matches!(reached, Ok(Value::Int(reached)) if reached >= i64::from(required))
 }
 
-/// Turns each successful write into an error: the master has it, but a fail-over may lose it.
+/// Turns each successful write into an error: the master has it, but a failover may lose it.
 fn mark_writes_in_doubt(operations: &[Operation], replies: &mut [Reply]) {
     for ((command, _), reply) in operations.iter().zip(replies) {
         if command.writes()

@@ -7,7 +7,7 @@
 //! 1. **If every sentinel that still answers [lost the last vote](is_outvoted), the current master
 //!    stays while it answers.** One of three sentinels names an empty server, and then the other
 //!    two fail.
-//! 2. **The highest [configuration epoch] wins.** A fail-over has just happened, and only the
+//! 2. **The highest [configuration epoch] wins.** A failover has just happened, and only the
 //!    sentinel that led it names the new master. If an ACL hides any epoch, the master to which a
 //!    sentinel has switched most recently wins instead.
 //! 3. **Then the most votes win.** A pod comes back empty and monitors itself, while all epochs
@@ -39,7 +39,7 @@ use crate::redis::address::Address;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Report {
     pub(super) master: Address,
-    /// The `config-epoch`, which each fail-over raises. `None` if the sentinel's ACL hides it.
+    /// The `config-epoch`, which each failover raises. `None` if the sentinel's ACL hides it.
     pub(super) epoch: Option<u64>,
     /// The number of other sentinels that it knows. The choice does not depend on it.
     pub(super) other_sentinels: u64,
@@ -132,7 +132,7 @@ pub(super) fn choose(
 }
 
 /// Returns whether an address is known to have the sessions: no other has more votes, and a
-/// fail-over has elected it, or the store uses it.
+/// failover has elected it, or the store uses it.
 fn is_established(address: &Address, rank: Rank, reports: &[Report]) -> bool {
     let has_most_votes = reports
         .iter()
@@ -258,7 +258,7 @@ mod tests {
                 chosen: Some("b"),
             },
             Case {
-                situation: "a fail-over begins",
+                situation: "a failover begins",
                 reports: vec![names("a", 3), names("a", 3), names("b", 4)],
                 current: Some("a"),
                 live_masters: &["a", "b"],
@@ -328,7 +328,7 @@ mod tests {
                 chosen: None,
             },
             Case {
-                situation: "a fail-over without epochs",
+                situation: "a failover without epochs",
                 reports: vec![
                     without_epoch("a"),
                     without_epoch("a"),

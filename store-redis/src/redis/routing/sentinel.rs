@@ -14,7 +14,7 @@ use crate::redis::connection::{Connection, Connector};
 use crate::redis::error::{config, of_connecting, unavailable};
 use crate::redis::routing::election::Report;
 
-/// The time within which all sentinels hear of a fail-over. They talk every two seconds.
+/// The time within which all sentinels hear of a failover. They talk every two seconds.
 pub(super) const PROPAGATION: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
@@ -166,7 +166,7 @@ impl Sentinel {
     }
 }
 
-/// Parses the reply to `SENTINEL MASTER`. It has an address, too, but during a fail-over that is
+/// Parses the reply to `SENTINEL MASTER`. It has an address, too, but during a failover that is
 /// still the old one.
 fn read_epoch(reply: &RedisResult<Value>) -> Option<u64> {
     match reply {

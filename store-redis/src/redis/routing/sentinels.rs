@@ -11,14 +11,14 @@
 //!
 //! While that connection exists:
 //!
-//! 4. **Each sentinel is polled on its own.** One hangs while another leads a fail-over.
+//! 4. **Each sentinel is polled on its own.** One hangs while another leads a failover.
 //! 5. **The connection is closed once its master is no longer chosen.** After `SENTINEL FAILOVER`,
 //!    the old master goes on accepting writes, and loses them. If no sentinel answers, the
 //!    connection stays.
 //! 6. **No election waits for a named master that has timed out before.** An outdated sentinel
 //!    names a pod that is gone. That address counts as no master until it answers a probe in the
 //!    background.
-//! 7. **A disagreement is reported once it has outlasted [`PROPAGATION`].** Every fail-over causes
+//! 7. **A disagreement is reported once it has outlasted [`PROPAGATION`].** Every failover causes
 //!    a short one.
 //!
 //! [sentinels]: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/
@@ -45,7 +45,7 @@ use crate::redis::routing::election::{Choice, Probed, Report, choose, is_outvote
 use crate::redis::routing::sentinel::{PROPAGATION, Sentinel};
 
 /// The interval at which the sentinels are polled. Their event `+switch-master` comes too late:
-/// the sentinel that leads a fail-over sends it only once the other replicas follow the new master.
+/// the sentinel that leads a failover sends it only once the other replicas follow the new master.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The interval at which their host names are resolved in the background.
@@ -78,7 +78,7 @@ pub(crate) struct Sentinels {
 /// A period in which the sentinels name different masters.
 #[derive(Debug)]
 struct Disagreement {
-    /// The time until which a fail-over may explain it.
+    /// The time until which a failover may explain it.
     grace_until: Deadline,
     /// The warning for the health check, once the grace period is over.
     warning: Option<String>,
@@ -146,7 +146,7 @@ impl Sentinels {
         }
     }
 
-    /// The warning about sentinels that have disagreed for longer than a fail-over takes.
+    /// The warning about sentinels that have disagreed for longer than a failover takes.
     pub(crate) fn warning(&self) -> Option<String> {
         self.disagreement.lock().as_ref()?.warning.clone()
     }
@@ -188,7 +188,7 @@ impl Sentinels {
             match self.elect(Some(&connection)).await {
                 Election::Master(master) if master == *connection.address() => {}
                 Election::Master(_) | Election::Disputed(_) => return connection.close(),
-                // Without sentinels, there is no fail-over either.
+                // Without sentinels, there is no failover either.
                 Election::NoAnswer => {}
             }
         }
@@ -203,7 +203,7 @@ impl Sentinels {
     }
 
     /// Asks all sentinels, and fails if none answers. A majority is enough (rule 2), because one
-    /// of its sentinels knows of the last fail-over.
+    /// of its sentinels knows of the last failover.
     async fn ask_all(&self) -> Result<(), StoreError> {
         let known = self.known();
         let mut asking: FuturesUnordered<_> = known

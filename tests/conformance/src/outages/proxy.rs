@@ -153,7 +153,7 @@ impl Proxy {
         self.port
     }
 
-    /// Routes new connections to another server, as a DNS name does after a fail-over. Open ones go
+    /// Routes new connections to another server, as a DNS name does after a failover. Open ones go
     /// on.
     #[doc(alias = "redirect")]
     pub fn lead_to(&self, server: u16) {

@@ -78,7 +78,7 @@ const ALL: &[Situation] = scenarios![
     an_unreadable_session: "somebody else's session is damaged",
 ];
 
-/// Disturbances that do no harm unless a fail-over follows.
+/// Disturbances that do no harm unless a failover follows.
 const LATENT: &[Situation] = scenarios![one_late_reply: "one reply comes just before the timeout"];
 
 /// Load balancers, firewalls and NAT drop connections that are idle for some minutes.
@@ -371,7 +371,7 @@ impl Situation {
         ALL
     }
 
-    /// The scenarios again, each followed by a planned fail-over: a store that has recovered from
+    /// The scenarios again, each followed by a planned failover: a store that has recovered from
     /// one fault must still follow its server. [`Suite`](crate::Suite) does not run these.
     pub fn all_before_a_failover() -> impl Iterator<Item = Self> {
         // Behind a pooler, it is the pooler that has to follow.
