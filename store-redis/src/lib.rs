@@ -69,7 +69,7 @@
 //!   then the majority, then the current one. While a master that most of them name is down, no
 //!   other takes its place, if it was elected or is the current one. The health reports a
 //!   disagreement after ten seconds. Sentinels behind one IP address count as one, so on Kubernetes
-//!   use their headless Service.
+//!   use their headless Service. A silent one delays the start by a quarter of the timeout.
 //! - **A cluster** is known by the ids of its nodes, and a node that reaches most masters is
 //!   believed before one that does not. The store moves to another cluster only if the URL leads
 //!   there, and no node of the old one answers. A master that is in use keeps its address while

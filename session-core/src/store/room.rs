@@ -19,7 +19,7 @@ const ALWAYS_FIT: [&str; 9] = [
 impl Change {
     /// Returns whether a full store or a full session may refuse the change. If not, it edits only
     /// the few entries that revoke and replace credentials: a thief must not be able to prevent
-    /// that by filling either.
+    /// that by filling either. They usually add a few hundred bytes.
     #[must_use]
     pub fn needs_room(&self) -> bool {
         // Any visitor can ask for a CSRF token, so only its replacement always fits.
