@@ -1,4 +1,4 @@
-//! The occasions on which a configuration runs: see CONTRIBUTING.md.
+//! The occasions on which a configuration runs: see tests/README.md.
 
 /// Each tier includes those before it. A layer sees only the contract, which each store has
 /// passed, so most combinations of a layer and a server wait for a release.
