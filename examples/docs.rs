@@ -68,7 +68,10 @@ fn the_pages_show_the_sign_ins_that_are_tested() {
         let mut blocks = page.split("```rust\n").skip(1);
         let block = blocks.find(|block| block.contains("sign_in_as"));
         let (block, _) = block.unwrap().split_once("```").unwrap();
-        let shown = block.lines().filter(|line| !line.starts_with("# "));
+        let shown = block
+            .lines()
+            .skip_while(|line| line.starts_with("use ") && line.ends_with(';'))
+            .take_while(|line| !line.starts_with("// Stand-ins"));
         let shown: String = shown.map(str::trim).collect();
         let program: String = program.lines().map(str::trim).collect();
         assert!(program.contains(&shown), "not as in the example:\n{block}");
