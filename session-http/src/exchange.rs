@@ -114,7 +114,7 @@ impl<'t> Exchange<'t> {
     fn csrf_problem(&self, error: &SessionError) -> Problem {
         let is_cross_origin = matches!(error, SessionError::CrossOrigin { .. });
         // If the application has not turned the check on, its cookie has.
-        if is_cross_origin && !self.transport.same_origin.checks_all_routes(false) {
+        if is_cross_origin && !self.transport.same_origin.is_explicitly_on() {
             warning::of_implied_csrf_check();
         }
 

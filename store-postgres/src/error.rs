@@ -186,69 +186,77 @@ fn with_outcome(error: StoreError, applied: Applied) -> StoreError {
     }
 }
 
+/// The treatment of a connection after an error.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConnectionAction {
+    Reuse,
+    Discard,
+}
+
 /// Classifies an error of the driver.
 ///
 /// After an error that the server reports, the transaction has been rolled back. The exceptions are
 /// errors that end the connection: the server may have committed before it sent them.
 fn classify(error: &sqlx::Error, in_doubt: Applied) -> Failure {
-    // The last argument of both says whether the connection can be used again.
-    let of = |kind, applied, connection_lives| Failure {
+    use ConnectionAction::{Discard, Reuse};
+
+    let of = |kind, applied, action: ConnectionAction| Failure {
         error: with_outcome(StoreError::new(NAME, kind), applied),
-        connection_lives,
+        connection_lives: action == Reuse,
         is_refusal: false,
         is_denied: is_denied(error),
         is_misrouted: false,
     };
-    let refusal = |kind, connection_lives| Failure {
+    let refusal = |kind, action: ConnectionAction| Failure {
         is_refusal: true,
-        ..of(kind, Applied::No, connection_lives)
+        ..of(kind, Applied::No, action)
     };
 
     let code = match error {
         sqlx::Error::Database(error) => error.code().unwrap_or_default(),
         sqlx::Error::Configuration(_) | sqlx::Error::InvalidArgument(_) => {
-            return of(ErrorKind::Config, Applied::No, false);
+            return of(ErrorKind::Config, Applied::No, Discard);
         }
-        sqlx::Error::Encode(_) => return refusal(ErrorKind::Unavailable, true),
+        sqlx::Error::Encode(_) => return refusal(ErrorKind::Unavailable, Reuse),
         sqlx::Error::ColumnDecode { .. } | sqlx::Error::Decode(_) => {
-            return of(ErrorKind::Corrupt, in_doubt, true);
+            return of(ErrorKind::Corrupt, in_doubt, Reuse);
         }
-        _ if is_tls_refused(error) => return of(ErrorKind::Config, in_doubt, false),
-        _ => return of(ErrorKind::Unavailable, in_doubt, false),
+        _ if is_tls_refused(error) => return of(ErrorKind::Config, in_doubt, Discard),
+        _ => return of(ErrorKind::Unavailable, in_doubt, Discard),
     };
 
     match &*code {
         // The server had closed the idle connection before the statement arrived.
-        "57P05" => of(ErrorKind::Unavailable, Applied::No, false),
-        "08P01" if is_refused_by_pooler(error) => of(ErrorKind::Config, Applied::No, false),
+        "57P05" => of(ErrorKind::Unavailable, Applied::No, Discard),
+        "08P01" if is_refused_by_pooler(error) => of(ErrorKind::Config, Applied::No, Discard),
         // The connection is lost, the server is shutting down, or the outcome is unknown.
         code if code.starts_with("08") || code.starts_with("57P") || code == "40003" => {
-            of(ErrorKind::Unavailable, in_doubt, false)
+            of(ErrorKind::Unavailable, in_doubt, Discard)
         }
         // Disk full.
-        "53100" => of(ErrorKind::Full, Applied::No, true),
+        "53100" => of(ErrorKind::Full, Applied::No, Reuse),
         // Data or an index is corrupted.
-        "XX001" | "XX002" => refusal(ErrorKind::Corrupt, true),
+        "XX001" | "XX002" => refusal(ErrorKind::Corrupt, Reuse),
         // A missing database, schema, table, column or function; a missing privilege or login; a
         // session that is set to another isolation level. Last, a statement of that name that
         // another client of a pooler has prepared.
         "3D000" | "3F000" | "42P01" | "42703" | "42883" | DENIED | "55000" | "42P05" => {
-            of(ErrorKind::Config, Applied::No, false)
+            of(ErrorKind::Config, Applied::No, Discard)
         }
         // A refused login.
-        code if code.starts_with("28") => of(ErrorKind::Config, Applied::No, false),
+        code if code.starts_with("28") => of(ErrorKind::Config, Applied::No, Discard),
         // An unavailable lock, a statement that took too long, a deadlock, a serialization failure.
-        "55P03" | "57014" | "40P01" | "40001" => of(ErrorKind::Unavailable, Applied::No, true),
+        "55P03" | "57014" | "40P01" | "40001" => of(ErrorKind::Unavailable, Applied::No, Reuse),
         // A server that became read-only, or a lost prepared statement. A new connection may help.
-        "25006" | "26000" => of(ErrorKind::Unavailable, Applied::No, false),
+        "25006" | "26000" => of(ErrorKind::Unavailable, Applied::No, Discard),
         // Data, a constraint, a limit, or somebody's trigger.
         code if ["22", "23", "54", "P0"]
             .iter()
             .any(|class| code.starts_with(class)) =>
         {
-            refusal(ErrorKind::Unavailable, true)
+            refusal(ErrorKind::Unavailable, Reuse)
         }
-        _ => refusal(ErrorKind::Unavailable, false),
+        _ => refusal(ErrorKind::Unavailable, Discard),
     }
 }
 

@@ -220,6 +220,11 @@ impl SameOrigin {
         self.unsafe_methods.unwrap_or(by_default)
     }
 
+    /// Returns `true` if the application itself has turned the check on for all routes.
+    pub(crate) fn is_explicitly_on(&self) -> bool {
+        self.unsafe_methods == Some(true)
+    }
+
     /// Returns `true` if the application has turned the check off for a route that `other` checks.
     pub(crate) fn exempts_more(&self, other: &Self) -> bool {
         self.unsafe_methods == Some(false)
