@@ -1,7 +1,7 @@
 //! The least work that a store on Redis can be: the limit of any tuning of ours.
 //!
 //! A load is a `GET`, and a change is the shortest script that compares and sets, both straight on
-//! the driver's connection. There are no timeouts, fail-overs, retries or expiry. A conflict is
+//! the driver's connection. There are no timeouts, failovers, retries or expiry. A conflict is
 //! ignored: the load uses a thousand sessions in turn, and has hardly any.
 
 use async_trait::async_trait;

@@ -29,7 +29,7 @@ enum Proof {
     NotNeeded,
     /// The record lists one of the unexpired cookies.
     Valid,
-    /// A cookie is unexpired, but the record does not list it: a fail-over has lost the write, the
+    /// A cookie is unexpired, but the record does not list it: a failover has lost the write, the
     /// write has not reached this node, or the cookie is another session's.
     Unknown,
     /// The request has no unexpired cookie.
