@@ -134,3 +134,6 @@ pub use net::{Credentials, RefusalCounts};
 pub use node::{MemberStatus, Obstacle, WriteAck};
 pub use options::ClusterStoreBuilder;
 pub use store::ClusterStore;
+
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;

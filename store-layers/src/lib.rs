@@ -26,3 +26,6 @@ pub use draining::Draining;
 #[cfg(feature = "encryption")]
 pub use encrypted::{Encrypted, EncryptedBuilder, EncryptionKey, InvalidEncryptionKey};
 pub use sharded::Sharded;
+
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;

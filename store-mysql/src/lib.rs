@@ -90,3 +90,6 @@ pub use options::MySqlStoreBuilder;
 pub use server::MySqlServer;
 pub use sqlx;
 pub use store::MySqlStore;
+
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;

@@ -92,3 +92,6 @@ pub use store::PostgresStore;
 
 /// The database driver, in the version whose types this crate accepts.
 pub use sqlx;
+
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;

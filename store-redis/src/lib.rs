@@ -135,3 +135,6 @@ mod store;
 
 pub use options::RedisStoreBuilder;
 pub use store::RedisStore;
+
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;

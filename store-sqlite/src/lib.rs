@@ -91,3 +91,6 @@ mod store;
 
 pub use options::SqliteStoreBuilder;
 pub use store::SqliteStore;
+
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;

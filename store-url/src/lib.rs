@@ -85,6 +85,9 @@ mod target;
 pub use self::any::AnyStore;
 pub use self::environment::from_env;
 
+/// [`Sessions`](session_core::Sessions) and its types, for programs without a web framework.
+pub use session_core;
+
 use session_core::StoreError;
 use session_core::store::SharedStore;
 
