@@ -21,8 +21,8 @@ use crate::combined;
 const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 /// The maximum backoff between two attempts.
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
-/// The timeout of an attempt, longer than any store's own.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout of an attempt, longer than the 60 s of an SQL login, whose error names the server.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
 /// The longest wait for the application's runtime to begin an attempt.
 const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 

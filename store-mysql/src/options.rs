@@ -6,6 +6,8 @@ use std::time::Duration;
 use session_core::store::database::{DatabaseStore, Overtaken, within};
 use session_core::store::login::{LoginProvider, LookupError};
 use session_core::store::pool::Purpose;
+use session_core::store::startup::{login_timeout, warn_if_slow};
+use session_core::store::wait::Deadline;
 use session_core::store::{ClockSource, ErrorKind, StoreError, StoreFacts};
 
 use crate::error::{NAME, is_misrouted, refused};
@@ -163,27 +165,35 @@ impl MySqlStoreBuilder {
     }
 
     /// Creates the tables, or updates them to this version of the store. Several servers may call
-    /// this at the same time. It takes at most five minutes. If the tables are complete, it only
-    /// reads.
+    /// this at the same time. The login may take 60 s, or the [timeout](Self::time_limit) if that
+    /// is longer, and the migration five minutes. If the tables are complete, it only reads.
     ///
     /// # Errors
     ///
     /// `Config` if the prefix is invalid or a privilege is missing; `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
+        let migration = Box::pin(self.run_migration());
+        warn_if_slow(NAME, self.server.address().as_deref(), migration)
+            .await
+            .map_err(|error| self.server.add_address(error))
+    }
+
+    async fn run_migration(&self) -> Result<(), StoreError> {
         let script = self.migration()?;
         let tables = self.migration_tables()?;
-        let deadline = tables.deadline();
+        let timeout = login_timeout(self.facts.time_limit);
+        let acquire = |purpose| within(NAME, Deadline::after(timeout), tables.acquire(purpose));
 
-        let checking = async {
-            let mut call = tables.acquire(Purpose::Read).await?;
+        let mut call = acquire(Purpose::Read).await?;
+        let deadline = tables.deadline();
+        let checking = async move {
             match migrate::is_complete(&mut call, ADDITIONS).await {
                 Err(failure) if is_misrouted(&failure) => Err(failure),
                 // The query fails if a table is missing.
                 is_complete => Ok(is_complete.unwrap_or(false)),
             }
         };
-        let is_complete = within(NAME, deadline, checking).await;
-        if is_complete.map_err(|error| self.server.add_address(error))? {
+        if within(NAME, deadline, checking).await? {
             return Ok(());
         }
 
@@ -191,7 +201,7 @@ impl MySqlStoreBuilder {
             // Another server may be migrating, too. If it holds a lock or adds a column first, the
             // script fails with `Overtaken`, and can be run again.
             for _ in 0..MIGRATION_ATTEMPTS {
-                let mut call = tables.acquire(Purpose::Change).await?;
+                let mut call = acquire(Purpose::Change).await?;
                 match migrate::run(&mut call, &script, ADDITIONS).await {
                     Err(failure) if failure.is::<Overtaken>() => {}
                     done => return done,
@@ -203,7 +213,7 @@ impl MySqlStoreBuilder {
         done.map_err(|error| match error.kind() {
             ErrorKind::Config => error,
             // A part of the script may have taken effect.
-            _ => self.server.add_address(error.unknown()),
+            _ => error.unknown(),
         })
     }
 
@@ -215,15 +225,19 @@ impl MySqlStoreBuilder {
     /// servers with another sharding, if the password is wrong, if the server is read-only, or if
     /// one of its [settings](crate#settings-of-the-server) does not fit; `Unavailable`.
     pub async fn connect(self) -> Result<MySqlStore, StoreError> {
-        // The first lookup of a password may be slow, so it runs outside the timeout of a call.
-        if let Some(logins) = &self.server.logins {
-            logins.warm_up(NAME).await?;
-        }
+        let address = self.server.address();
+        let connecting = Box::pin(async move {
+            // The first lookup of a password may be slow, so it runs outside the timeout of a call.
+            if let Some(logins) = &self.server.logins {
+                logins.warm_up(NAME).await?;
+            }
 
-        let server = self.server.clone();
-        self.start()
-            .await
-            .map_err(|error| server.add_address(error))
+            let server = self.server.clone();
+            self.start()
+                .await
+                .map_err(|error| server.add_address(error))
+        });
+        warn_if_slow(NAME, address.as_deref(), connecting).await
     }
 
     /// Creates the pool, checks the tables, and starts the feed.

@@ -15,6 +15,7 @@ const OF_THE_APPLICATION: &str = "pool poolsize pooltimeout connectionlimit time
 
 /// Reads a URL. The error shows no part of a password.
 pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
+    server_url::check_scheme(text, "mysql")?;
     if let Some(why) = server_url::fault(text, "mysql") {
         return Err(why);
     }

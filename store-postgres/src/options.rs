@@ -9,6 +9,7 @@ use session_core::store::feed::FeedPublisher;
 use session_core::store::listener::Listener;
 use session_core::store::login::{LoginProvider, LookupError};
 use session_core::store::pool::Pool;
+use session_core::store::startup::{login_timeout, warn_if_slow};
 use session_core::store::wait::Turns;
 use session_core::store::{Applied, ClockSource, StoreError, StoreFacts};
 use sqlx::{Executor as _, PgConnection};
@@ -234,7 +235,8 @@ impl PostgresStoreBuilder {
     }
 
     /// Creates the tables, or updates them to this version of the store, in one transaction.
-    /// Several servers may call this at the same time. It takes at most five minutes.
+    /// Several servers may call this at the same time. The login may take 60 s, or the
+    /// [timeout](Self::time_limit) if that is longer, and the migration five minutes.
     ///
     /// The role needs the privilege to create tables in the schema, and the schema itself if it
     /// does not exist. In the schema `public`, only the owner of the database has it:
@@ -251,14 +253,17 @@ impl PostgresStoreBuilder {
     /// one could undo a sign-out. `Unavailable`.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         let script = self.migration()?;
-        let migration = async {
-            let mut connection = self.server.connect().await.map_err(unapplied)?;
-            migrate::migrate(&mut connection, &script).await
-        };
+        let migration = Box::pin(async {
+            let timeout = login_timeout(self.facts.time_limit);
+            let mut connection = pooler::log_in(&self.server, timeout).await?;
 
-        tokio::time::timeout(migrate::TIMEOUT, migration)
+            tokio::time::timeout(migrate::TIMEOUT, migrate::migrate(&mut connection, &script))
+                .await
+                .unwrap_or_else(|_| Err(Failure::timed_out(Applied::Unknown)))
+        });
+
+        warn_if_slow(NAME, self.server.address().as_deref(), migration)
             .await
-            .unwrap_or_else(|_| Err(Failure::timed_out(Applied::Unknown)))
             .map_err(|error| self.server.add_address(error))
     }
 
@@ -299,15 +304,24 @@ impl PostgresStoreBuilder {
     /// [`through_transaction_pooler`](Self::through_transaction_pooler) was not called.
     /// `Unavailable`.
     pub async fn connect(self) -> Result<PostgresStore, StoreError> {
-        // The first lookup of a password may be slow, so it runs outside the timeout of a call.
-        if let Some(logins) = &self.server.logins {
-            logins.warm_up(NAME).await?;
-        }
+        let addresses = [&self.server]
+            .into_iter()
+            .chain(&self.listen_server)
+            .filter_map(PostgresServer::address)
+            .reduce(|calls, feed| format!("{calls}, {feed}"));
 
-        let server = self.server.clone();
-        Box::pin(self.start())
-            .await
-            .map_err(|error| server.add_address(error))
+        let connecting = Box::pin(async move {
+            // The first lookup of a password may be slow, so it runs outside the timeout of a call.
+            if let Some(logins) = &self.server.logins {
+                logins.warm_up(NAME).await?;
+            }
+
+            let server = self.server.clone();
+            Box::pin(self.start())
+                .await
+                .map_err(|error| server.add_address(error))
+        });
+        warn_if_slow(NAME, addresses.as_deref(), connecting).await
     }
 
     async fn start(mut self) -> Result<PostgresStore, StoreError> {

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use session_core::store::commit::ServerClock;
 use session_core::store::login::{LoginProvider, LookupError};
+use session_core::store::server_url::check_scheme;
+use session_core::store::startup::warn_if_slow;
 use session_core::store::wait::Turns;
 use session_core::store::{ClockSource, StoreError, StoreFacts};
 
@@ -283,8 +285,15 @@ impl RedisStoreBuilder {
     /// knows the sharding does not answer, it is asked again before the first call about a user,
     /// and sign-ins fail until it answers.
     pub async fn connect(self) -> Result<RedisStore, StoreError> {
+        check_scheme(&self.url, NAME).map_err(config)?;
         let location = Location::parse(&self.url)
             .map_err(|why| config(format!("the URL cannot be used: {why}")))?;
+
+        let servers = location.servers();
+        warn_if_slow(NAME, Some(&servers), Box::pin(self.start(location))).await
+    }
+
+    async fn start(self, location: Location) -> Result<RedisStore, StoreError> {
         let may_need_tls = !location.tls && !self.url.contains("unix://");
         let servers = location.servers();
         let explain = |error: StoreError| {

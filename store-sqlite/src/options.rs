@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::store::batch::Batching;
+use session_core::store::server_url::check_scheme;
+use session_core::store::startup::warn_if_slow;
 use session_core::store::wait::Deadline;
 use session_core::store::{ErrorKind, StoreError, StoreFacts};
 
@@ -106,6 +108,14 @@ impl SqliteStoreBuilder {
     ///
     /// Outside a tokio runtime with time enabled.
     pub async fn open(self) -> Result<SqliteStore, StoreError> {
+        let path = self.path.display().to_string();
+        check_scheme(&path, NAME)
+            .map_err(|why| StoreError::new(NAME, ErrorKind::Config).because(why))?;
+
+        warn_if_slow(NAME, Some(&path), Box::pin(self.start())).await
+    }
+
+    async fn start(self) -> Result<SqliteStore, StoreError> {
         let (writer, others) = self.open_connections().await?;
         let mut settings = Settings {
             clock: self.facts.clock.local(),

@@ -1,5 +1,6 @@
 //! The scheme of a URL, which selects the store.
 
+use session_core::store::server_url::store_of;
 use session_core::{ErrorKind, StoreError};
 
 /// A normalized URL. Settings often have quotes, spaces and the names of drivers in them.
@@ -41,19 +42,17 @@ impl Target {
         };
 
         let scheme = scheme.to_ascii_lowercase();
-        // SQLAlchemy names the driver as well: `postgresql+asyncpg://`.
+        // The name of a driver may follow a `+`.
         let name = scheme.split_once('+').map_or(&*scheme, |(name, _)| name);
-        let (store, scheme) = match name {
+        let (store, scheme) = match store_of(name).unwrap_or(name) {
             "memory" => (Kind::Memory, name),
-            "sqlite" | "sqlite3" => (Kind::Sqlite, "sqlite"),
+            "sqlite" => (Kind::Sqlite, "sqlite"),
             // As Prisma writes it.
             "file" => (Kind::Sqlite, "file"),
-            "postgres" | "postgresql" => (Kind::Postgres, name),
-            // Rails writes `mysql2`.
-            "mysql" | "mysql2" | "mariadb" => (Kind::MySql, "mysql"),
+            "postgres" => (Kind::Postgres, name),
+            "mysql" => (Kind::MySql, "mysql"),
             "cluster" => (Kind::Cluster, name),
-            "redis" | "rediss" | "redis-cluster" | "rediss-cluster" | "redis-sentinel"
-            | "rediss-sentinel" | "valkey" | "valkeys" | "unix" => (Kind::Redis, &*scheme),
+            "redis" | "unix" => (Kind::Redis, &*scheme),
             // Do not quote this "scheme": it may be a host, other settings, or a part of a login.
             _ if !rest.is_empty() && !rest.starts_with("//")
                 || scheme.contains(['=', '@', ' ']) =>

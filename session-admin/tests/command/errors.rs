@@ -1,6 +1,8 @@
 //! Invalid arguments, files of other programs, and output that cannot be written.
 
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::net::TcpListener;
+use std::process::{Command, Stdio};
 
 use session_core::Sessions;
 
@@ -78,6 +80,27 @@ async fn the_wrong_store_is_named() {
         let named = format!("{store} (from SESSION_STORE)");
         assert!(ended.stderr.contains(&named), "{}", ended.stderr);
     }
+}
+
+#[test]
+fn a_migration_says_which_server_it_waits_for() {
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap().to_string();
+    let store = format!("postgres://me:hunter2@{address}/app");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_sessions"))
+        .args(["--store", &store, "migrate"])
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+
+    let stderr = BufReader::new(command.stderr.take().unwrap());
+    let first = stderr.lines().next().unwrap().unwrap();
+    command.kill().unwrap();
+    command.wait().unwrap();
+
+    assert!(first.contains("still waiting"), "{first}");
+    assert!(first.contains(&address), "{first}");
+    assert!(!first.contains("hunter2"), "{first}");
 }
 
 #[test]

@@ -66,6 +66,8 @@ pub mod server_url;
 mod sign_in_limit;
 #[doc(hidden)]
 pub mod snapshot;
+#[doc(hidden)]
+pub mod startup;
 mod state_machine;
 mod status;
 pub mod wait;

@@ -4,6 +4,38 @@
 /// The refusal of a URL with a fragment.
 pub const FRAGMENT: &str = "the URL has a #, which hides what follows: write it as %23";
 
+/// Returns the name of the store that a lowercase scheme belongs to.
+#[must_use]
+pub fn store_of(scheme: &str) -> Option<&'static str> {
+    // SQLAlchemy names the driver as well: `postgresql+asyncpg://`.
+    match scheme.split('+').next()? {
+        "memory" => Some("memory"),
+        "sqlite" | "sqlite3" => Some("sqlite"),
+        "postgres" | "postgresql" => Some("postgres"),
+        // Rails writes `mysql2`.
+        "mysql" | "mysql2" | "mariadb" => Some("mysql"),
+        "cluster" => Some("cluster"),
+        "redis" | "rediss" | "redis-cluster" | "rediss-cluster" | "redis-sentinel"
+        | "rediss-sentinel" | "valkey" | "valkeys" => Some("redis"),
+        _ => None,
+    }
+}
+
+/// Checks that a URL is not meant for another of our stores, whose server might never reply.
+///
+/// # Errors
+///
+/// If its scheme belongs to another store than `own`. An unknown one passes.
+pub fn check_scheme(url: &str, own: &str) -> Result<(), String> {
+    let (scheme, _) = url.split_once("://").unwrap_or_default();
+    match store_of(&scheme.trim().to_ascii_lowercase()) {
+        Some(other) if other != own => Err(format!(
+            "the URL is for another store: open it with store-{other} or store-url"
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Describes a common mistake in a URL, if there is one. It does not repeat what may be a
 /// password. `scheme` is the usual one, such as `postgres`.
 #[must_use]
@@ -127,6 +159,17 @@ fn from_drive_letter(path: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_scheme_that_no_other_store_has_passes() {
+        for scheme in ["postgres", "PostgreSQL+asyncpg", "postgis", "pg", "unix"] {
+            let url = format!("{scheme}://db/app");
+            assert_eq!(check_scheme(&url, "postgres"), Ok(()), "{url}");
+        }
+        for path in ["memory:", "redis", "mysql:1.db", "file:///app.db"] {
+            assert_eq!(check_scheme(path, "sqlite"), Ok(()), "{path}");
+        }
+    }
 
     #[test]
     fn only_windows_drops_the_slash_before_a_drive_letter() {

@@ -117,18 +117,24 @@ impl PostgresServer {
         matches!(&self.kind, Kind::Url(url) if !super::url::has_password(&url.text))
     }
 
-    /// Adds the server's address to a startup error, unless it may be part of a password.
-    pub(crate) fn add_address(&self, error: StoreError) -> StoreError {
-        let Ok(options) = self.options() else {
-            return error;
-        };
+    /// Returns the server's address, unless it may be part of a password.
+    pub(crate) fn address(&self) -> Option<String> {
         if matches!(&self.kind, Kind::Url(url) if is_host_ambiguous(&url.text)) {
-            return error;
+            return None;
         }
 
-        match options.get_socket() {
-            Some(socket) => error.at_server(socket.display()),
-            None => error.at_server(format!("{}:{}", options.get_host(), options.get_port())),
+        let options = self.options().ok()?;
+        Some(match options.get_socket() {
+            Some(socket) => socket.display().to_string(),
+            None => format!("{}:{}", options.get_host(), options.get_port()),
+        })
+    }
+
+    /// Adds the server's address to a startup error.
+    pub(crate) fn add_address(&self, error: StoreError) -> StoreError {
+        match self.address() {
+            Some(address) => error.at_server(address),
+            None => error,
         }
     }
 

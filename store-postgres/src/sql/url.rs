@@ -24,6 +24,7 @@ const UNREADABLE: &str =
 /// Reads a URL, with the variables and the file of passwords that belong to it. The error shows no
 /// part of a password.
 pub(crate) fn parse(text: &str) -> Result<PgConnectOptions, String> {
+    server_url::check_scheme(text, "postgres")?;
     if let Some(why) = server_url::fault(text, "postgres") {
         return Err(why);
     }

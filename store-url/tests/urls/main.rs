@@ -11,6 +11,7 @@
 
 mod options;
 mod tls;
+mod waits;
 
 use std::error::Error;
 
@@ -151,6 +152,37 @@ async fn a_server_that_is_down_is_named_and_the_cause_is_given_once() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_url_of_another_store_is_refused() {
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = server.local_addr().unwrap();
+
+    for (scheme, owner) in [
+        ("redis", "redis"),
+        ("VALKEYS", "redis"),
+        ("postgresql+asyncpg", "postgres"),
+        ("mariadb", "mysql"),
+        ("sqlite", "sqlite"),
+        ("cluster", "cluster"),
+    ] {
+        let url = format!("{scheme}://me:hunter2@{address}/0");
+        let stores = ["postgres", "mysql", "redis", "sqlite"];
+        for store in stores.into_iter().filter(|store| *store != owner) {
+            let error = match store {
+                "postgres" => store_postgres::PostgresStore::open(&url).await.unwrap_err(),
+                "mysql" => store_mysql::MySqlStore::open(&url).await.unwrap_err(),
+                "redis" => store_redis::RedisStore::connect(&url).await.unwrap_err(),
+                _ => store_sqlite::SqliteStore::open(&url).await.unwrap_err(),
+            };
+
+            let text = error_chain(&error);
+            assert_eq!(error.kind(), ErrorKind::Config, "{text}");
+            assert!(text.contains(&format!("with store-{owner}")), "{text}");
+            assert!(!text.contains("hunter2"), "{text}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn files_open_by_every_form_of_their_url() {
     let forms: [fn(&str, &str) -> String; 4] = [
@@ -195,4 +227,16 @@ async fn servers_open_in_places_of_their_own() {
         .await
         .unwrap();
     assert!(AnyStore::open_existing(&url).await.is_ok());
+}
+
+/// Every store re-exports the same crate, so the name is not ambiguous.
+#[test]
+#[allow(unused_imports, clippy::wildcard_imports)]
+fn glob_imports_of_several_stores_do_not_collide() {
+    use session_core::Sessions;
+    use store_memory::*;
+    use store_postgres::*;
+    use store_url::*;
+
+    let _: store_redis::session_core::Sessions = Sessions::new(MemoryStore::new());
 }
