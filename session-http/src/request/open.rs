@@ -152,7 +152,7 @@ impl Transport {
             None => presented,
         };
 
-        let (origin, detail) = request.verdict.origin(head);
+        let (origin, detail) = request.verdict.origin(head, &self.same_origin);
         // `HEAD` counts as a prefetch: it runs the handler of `GET`, but nobody sees the page.
         let presented = presented
             .of_cookie(self.cookie.names())

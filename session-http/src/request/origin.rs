@@ -356,6 +356,15 @@ impl SameOrigin {
         })
     }
 
+    /// Returns `true` if `Origin` has the requested host or the site's, but plain HTTP.
+    pub(crate) fn lacks_https(&self, head: &Head) -> bool {
+        let origin = head.text(Name::Origin).unwrap_or_default();
+        origin.strip_prefix("http://").is_some_and(|authority| {
+            self.is_requested(head, "https", authority)
+                || self.is_site(&format!("https://{authority}"))
+        })
+    }
+
     /// Returns `true` if an address that the browser names is on the host that it requested.
     /// `Sec-Fetch-Site: same-origin` is enough, because a proxy may have replaced `Host`.
     ///

@@ -3,6 +3,7 @@
 use session_core::adapter::RequestOrigin;
 
 use crate::request::head::{Head, Name};
+use crate::request::origin::SameOrigin;
 
 /// The verdict on a request's headers: whether the application's own pages sent the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +20,7 @@ pub enum OriginVerdict {
 impl OriginVerdict {
     /// Returns the same verdict for the session, with a hint for developers: the header that is
     /// missing, and the option that fits.
-    pub(crate) fn origin(self, head: &Head) -> (RequestOrigin, &'static str) {
+    pub(crate) fn origin(self, head: &Head, check: &SameOrigin) -> (RequestOrigin, &'static str) {
         match self {
             Self::Allowed => (RequestOrigin::Own, ""),
             Self::NeedsCsrfToken if head.only(Name::Origin) == Some(b"null") => (
@@ -51,12 +52,18 @@ impl OriginVerdict {
                 "it has the header `Origin`, but no `Host` to compare it with. In a test, add \
                  `Host`, or send `Sec-Fetch-Site: same-origin` instead",
             ),
+            Self::Refused(CrossOrigin::Origin) if check.lacks_https(head) => (
+                RequestOrigin::Foreign,
+                "its header `Origin` shows that the page came over plain HTTP. Open it over HTTPS. \
+                 To try the application without TLS, make the session layer with `for_site`, and \
+                 give the page's address to `Site::allowing_http`. If you use \
+                 `SameOrigin::with_origins` without a site, list this origin there, too",
+            ),
             Self::Refused(CrossOrigin::Origin) => (
                 RequestOrigin::Foreign,
                 "its header `Origin` does not match the requested host. Behind a proxy, make the \
                  proxy forward `Host`, or use `SameOrigin::with_forwarded`; name your own other \
-                 origins with `SameOrigin::with_origins`. Over plain HTTP, list this server's own \
-                 origin there, too",
+                 origins with `SameOrigin::with_origins`",
             ),
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use http::Request;
+use session_core::SessionError;
 use session_http::{
     CookieOptions, InvalidSite, PreviousCookie, Problem, RequestHead, SameOrigin, SameSite,
     SignInPage, Site, Transport,
@@ -143,5 +144,29 @@ async fn naming_the_address_of_a_live_site_signs_nobody_out() {
 
         let done = world.play(with_token(&token), nothing).await;
         assert_eq!(done.subject().await.as_deref(), Some("alice"));
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_names_plain_http_if_only_the_scheme_is_wrong() {
+    let world = World::with(transport("https://example.com"));
+
+    for (origin, host, is_plain) in [
+        ("http://192.168.1.7:3000", "192.168.1.7:3000", true),
+        ("http://example.com", "example.com", true),
+        // A proxy without TLS has replaced `Host`.
+        ("http://example.com", "127.0.0.1:3000", true),
+        ("https://www.example.com", "127.0.0.1:3000", false),
+        ("http://other.example", "example.com", false),
+    ] {
+        let request = Request::post("/").header("origin", origin);
+        let (_, session) = world.open(request.header("host", host));
+
+        let refusal = session.require_same_origin(None).await;
+        let Err(SessionError::CrossOrigin { detail, .. }) = refusal else {
+            panic!("{origin} at {host}: {refusal:?}");
+        };
+        assert_eq!(detail.contains("plain HTTP"), is_plain, "{detail}");
+        assert_eq!(detail.contains("proxy"), !is_plain, "{detail}");
     }
 }
