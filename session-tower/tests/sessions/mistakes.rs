@@ -1,6 +1,7 @@
 //! Mistakes that compile. In a debug build, the response says how to correct them.
 
 use axum::Router;
+use axum::middleware::from_extractor;
 use axum::routing::get;
 use session_tower::testing::TestApp;
 use session_tower::{Current, Error, Session, SessionLayer, Sessions, require_sign_in};
@@ -78,4 +79,17 @@ async fn require_sign_in_outside_the_layer_is_named() {
 
     let text = failure(&app, "/").await;
     assert!(text.contains("`require_sign_in` is not inside"), "{text}");
+}
+
+#[tokio::test]
+async fn a_middleware_outside_the_layer_is_told_the_order() {
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        Router::new()
+            .route("/", get(""))
+            .layer(SessionLayer::new(sessions))
+            .layer(from_extractor::<Session>())
+    });
+
+    let text = failure(&app, "/").await;
+    assert!(text.contains("after every middleware"), "{text}");
 }
