@@ -14,6 +14,7 @@
 //!
 //! #[actix_web::main]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     tracing_subscriber::fmt::init(); // the log explains errors and refusals
 //!     let sessions = Sessions::new(MemoryStore::new());
 //!     let sessions = SessionMiddleware::for_site(sessions, &Site::from_env()?);
 //!     HttpServer::new(move || App::new().route("/", web::get().to(visit)).wrap(sessions.clone()))
@@ -28,6 +29,10 @@
 //! and call [`sign_in_as`](SessionHandle::sign_in_as). Handlers then take the user as
 //! `Current<User>`, and [`require_sign_in()`] redirects anonymous visitors to your sign-in page,
 //! which reads the return URL with `SignInQuery`. [`SameOrigin`] configures CSRF protection.
+//! For "remember me", add [`remember_if`](SignIn::remember_if) to the sign-in.
+//!
+//! To keep sessions across restarts, replace `store-memory` with `store-sqlite`, `store-redis`,
+//! `store-postgres`, `store-mysql` or `store-cluster`.
 //!
 //! All names are those of `session-tower`, except for [`SessionMiddleware`], which is called
 //! `SessionLayer` there. Only actix-web needs [`LocalError`] and [`catch_rejections`].

@@ -26,6 +26,10 @@
 //! and call [`sign_in_as`](SessionHandle::sign_in_as). Handlers then take the user as
 //! `Current<User>`, and [`require_sign_in()`] redirects anonymous visitors to your sign-in page,
 //! which reads the return URL with `SignInQuery`. [`SameOrigin`] configures CSRF protection.
+//! For "remember me", add [`remember_if`](SignIn::remember_if) to the sign-in.
+//!
+//! To keep sessions across restarts, replace `store-memory` with `store-sqlite`, `store-redis`,
+//! `store-postgres`, `store-mysql` or `store-cluster`.
 //!
 //! Any other service finds its session in the request's extensions:
 //!

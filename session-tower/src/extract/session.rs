@@ -12,9 +12,9 @@ use crate::response;
 /// The session of the request, with all methods of a [`SessionHandle`].
 ///
 /// ```
-/// use session_tower::{Session, SessionRejection};
+/// use session_tower::{Error, Session};
 ///
-/// async fn greet(session: Session) -> Result<String, SessionRejection> {
+/// async fn greet(session: Session) -> Result<String, Error> {
 ///     let name: Option<String> = session.get("name").await?;
 ///     Ok(format!("Hello, {}!", name.as_deref().unwrap_or("visitor")))
 /// }
