@@ -28,7 +28,7 @@ impl Sessions {
     /// [`SessionError::Usage`] if they have not.
     #[doc(hidden)]
     pub fn require_users<U: 'static>(&self) -> Result<(), SessionError> {
-        let users = self.users()?;
+        let users = self.configured_users()?;
         if users.row_type() != TypeId::of::<U>() {
             return Err(wrong_type(type_name::<U>(), users));
         }
@@ -37,7 +37,7 @@ impl Sessions {
 
     /// Takes a row that the application has loaded itself.
     pub(crate) fn user_from_row<U: 'static>(&self, row: &U) -> Result<User, SessionError> {
-        let users = self.users()?;
+        let users = self.configured_users()?;
         users
             .user_from_row(row)
             .ok_or_else(|| wrong_type(type_name::<U>(), users))
@@ -46,13 +46,13 @@ impl Sessions {
     /// Calls `Users::load` with a timeout. `None` if the user is banned or deleted.
     pub(crate) async fn load_user(&self, id: &Subject) -> Result<Option<User>, SessionError> {
         let loaded = self
-            .timeout(TIMEOUT, self.users()?.find(id))
+            .timeout(TIMEOUT, self.configured_users()?.find(id))
             .await
             .unwrap_or_else(|| Err("`Users::load` timed out".into()));
         loaded.map_err(database_error)
     }
 
-    fn users(&self) -> Result<&dyn AnyUsers, SessionError> {
+    fn configured_users(&self) -> Result<&dyn AnyUsers, SessionError> {
         self.shared.users.as_deref().ok_or(NO_USERS)
     }
 }
