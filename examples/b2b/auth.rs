@@ -45,7 +45,9 @@ impl Users for Db {
 /// A signed-in user's page has the messages and, during an impersonation, the banner.
 pub async fn page(session: &SignedIn, body: Markup) -> Reply {
     let is_impersonating = session.actor().is_some();
-    Ok(pages::layout(is_impersonating, &session.flashes().await?, body).into_response())
+    let messages = session.flash_messages().await?;
+    let texts: Vec<_> = messages.into_iter().map(|message| message.text).collect();
+    Ok(pages::layout(is_impersonating, &texts, body).into_response())
 }
 
 async fn sign_in_form(session: Option<SignedIn>, query: SignInQuery) -> Reply {

@@ -63,7 +63,7 @@ pub(crate) async fn sign_out(
         .and_then(|Path(id)| id.parse().ok())
         .ok_or_else(unknown)?;
     if user.id().await? == Some(id) {
-        user.destroy().await?;
+        user.sign_out().await?;
         return Ok(StatusCode::NO_CONTENT);
     }
     app.require_recent(&user)?;

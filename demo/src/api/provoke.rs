@@ -262,7 +262,7 @@ async fn lose_response(
         After::Look => drop(session.id().await?),
         After::SignIn => sign_in(&session, &user).await?,
         After::Renew => session.renew().await?,
-        After::SignOut => session.destroy().await?,
+        After::SignOut => session.sign_out().await?,
     }
     let mut response = StatusCode::NO_CONTENT.into_response();
     response.extensions_mut().insert(Lost);

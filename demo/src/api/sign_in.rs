@@ -37,7 +37,7 @@ pub(crate) async fn sign_in(
 /// Signs out. Responds with 204, or 202 if a server that does not answer may still have the
 /// session.
 pub(crate) async fn sign_out(session: Session) -> Result<StatusCode, Problem> {
-    let is_certain = match session.destroy().await {
+    let is_certain = match session.sign_out().await {
         Ok(()) => session.verdict().await? != Verdict::Uncertain,
         Err(SessionError::Store(error)) if error.applied() == Applied::Unknown => false,
         Err(error) => return Err(error.into()),

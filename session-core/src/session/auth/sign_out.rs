@@ -42,6 +42,7 @@ impl SessionHandle {
     ///
     /// The store's failure: the session may still be live on the server, although this client no
     /// longer has its cookie.
+    #[doc(alias = "destroy")]
     #[doc(alias = "flush")]
     #[doc(alias = "purge")]
     #[doc(alias = "logout", alias = "log_out")]
@@ -54,6 +55,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// As [`SessionHandle::sign_out`].
+    #[doc(hidden)]
     pub async fn destroy(&self) -> Result<(), SessionError> {
         self.sign_out().await
     }

@@ -74,7 +74,8 @@ impl SessionHandle {
     /// ```
     /// # test_example::visitor(async |session| {
     /// session.flash("Saved.").await?; // and redirect
-    /// assert_eq!(session.flashes().await?, ["Saved."]); // on the next page
+    /// let messages = session.flash_messages().await?; // on the next page
+    /// assert_eq!(messages[0].text, "Saved.");
     /// # Ok(()) });
     /// ```
     ///
@@ -118,6 +119,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// As [`SessionHandle::insert`].
+    #[doc(hidden)]
     pub async fn flashes(&self) -> Result<Vec<String>, SessionError> {
         let messages = self.flash_messages().await?;
         Ok(messages.into_iter().map(|message| message.text).collect())
@@ -137,6 +139,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// As [`SessionHandle::insert`].
+    #[doc(alias = "flashes")]
     pub async fn flash_messages(&self) -> Result<Vec<FlashMessage>, SessionError> {
         if self.opened().presented.prefetch {
             return Ok(Vec::new());
