@@ -71,7 +71,7 @@ impl SessionHandle {
         T: Send + 'static,
         F: Future<Output = Result<T, SessionError>> + Send,
     {
-        // If the session is loaded, the handler may have made a check of its own.
+        // The handler may have authorized this user, so a sign-in during `check` counts, too.
         let before = self.loaded_subject();
         check.await?;
         let checked = before.or_else(|| self.loaded_subject());

@@ -2,11 +2,12 @@
 //!
 //! `data/stream.rs` makes the checks.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Shared};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use crate::session::waiters::Waiter;
 use crate::store::wait;
@@ -43,7 +44,7 @@ pub(crate) struct Check {
     pub(crate) secret: SecretHash,
     pub(crate) finding: Shared<BoxFuture<'static, Finding>>,
     /// Notified if the finding may be outdated.
-    pub(crate) waiter: Waiter,
+    pub(crate) waiter: Arc<Waiter>,
     pub(crate) plan: Plan,
 }
 
@@ -53,42 +54,66 @@ pub(crate) enum Finding {
     Ended,
     /// The store or the application's database has failed. An outage is not an end.
     Failed,
-    /// `Users::load` was cancelled, because the socket was busy with a message for too long.
+    /// `Users::load` was cancelled, for a notification or because a message took too long.
     Interrupted,
 }
 
 impl Check {
-    /// Returns the time until the next check, if no notification comes first.
-    pub(crate) fn time_to_next(&self, finding: Finding, now: Timestamp) -> Duration {
-        let to_poll = self.plan.next_poll - wait::now();
-        match finding {
-            Finding::LiveUntil(end) => to_poll.min(end.since(now)),
-            // The pause lets the socket catch up with its messages.
-            Finding::Interrupted => self.plan.began_at + 2 * self.plan.max_pause - wait::now(),
-            Finding::Failed | Finding::Ended => to_poll,
-        }
-    }
+    /// Waits until this check is outdated, or breaks if the session has ended.
+    pub(crate) async fn wait(
+        &self,
+        caller: Caller,
+        store_time: impl Fn() -> Timestamp,
+    ) -> ControlFlow<()> {
+        let finding = self.finding.clone().await;
+        let now = wait::now();
 
-    /// Like [`time_to_next`](Self::time_to_next), for a call that is younger than this check.
-    pub(crate) fn time_to_next_for_new_call(&self, finding: Finding, now: Timestamp) -> Duration {
-        let usual = self.time_to_next(finding, now);
-        match finding {
-            Finding::LiveUntil(_) if self.waiter.has_feed() => usual,
-            Finding::Interrupted => usual,
-            _ => usual.min(self.plan.began_at + RETRY_INTERVAL - wait::now()),
+        let retry_at = self.plan.began_at + RETRY_INTERVAL;
+        let mut due = match finding {
+            Finding::Ended => return ControlFlow::Break(()),
+            Finding::LiveUntil(end) => now + end.since(store_time()).min(POLL_INTERVAL),
+            // The socket first has to catch up with the messages that the hook may have held up.
+            Finding::Interrupted => retry_at + 3 * self.plan.max_pause().unwrap_or_default(),
+            Finding::Failed => self.plan.next_poll,
+        };
+        due = due.min(self.plan.next_poll);
+
+        let is_doubtful = finding == Finding::Failed || !self.waiter.has_feed();
+        match caller {
+            Caller::Later if is_doubtful && finding != Finding::Interrupted => {
+                due = due.min(retry_at)
+            }
+            Caller::Later => {}
+            // The store's clock may be a little behind ours, so an expiry can seem due for a while.
+            Caller::Same => due = due.max(now + Duration::from_millis(1)),
         }
+
+        // Even a timer that is due may not fire before the call is dropped.
+        if now < due {
+            let _ = timeout_at(due, self.waiter.notified()).await;
+        }
+        ControlFlow::Continue(())
     }
+}
+
+/// The call of `ended` that waits for a check.
+#[derive(Clone, Copy)]
+pub(crate) enum Caller {
+    /// The check began during this call.
+    Same,
+    /// The check is older than the call.
+    Later,
 }
 
 /// The timing of a check.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
     began_at: Instant,
+    /// Earlier than `began_at` if this check repeats interrupted ones.
+    first_tried_at: Instant,
     next_poll: Instant,
     /// The user is loaded again if the request's copy is this old.
     pub(crate) max_user_age: Duration,
-    /// The time for which `Users::load` may go unpolled, and keep its connection from others.
-    pub(crate) max_pause: Duration,
 }
 
 impl Plan {
@@ -97,9 +122,9 @@ impl Plan {
         let now = wait::now();
         let mut plan = Self {
             began_at: now,
+            first_tried_at: now,
             next_poll: now + POLL_INTERVAL,
             max_user_age: POLL_INTERVAL,
-            max_pause: RETRY_INTERVAL / 2,
         };
         let Some(previous) = previous else {
             return plan;
@@ -112,11 +137,23 @@ impl Plan {
             plan.max_user_age = Duration::ZERO;
         }
 
-        // The pause grows, or slow messages could hide a ban for good.
         if previous.finding.peek() == Some(&Finding::Interrupted) {
             plan.max_user_age = Duration::ZERO;
-            plan.max_pause = (2 * previous.plan.max_pause).min(POLL_INTERVAL / 2);
+            plan.first_tried_at = previous.plan.first_tried_at;
         }
         plan
+    }
+
+    /// Returns the time for which `Users::load` may go unpolled before it is cancelled. With
+    /// `None`, another task finishes it instead.
+    pub(crate) fn max_pause(&self) -> Option<Duration> {
+        match (self.began_at - self.first_tried_at).as_secs() {
+            // The message's handler may be waiting for the hook's connection.
+            0..3 => Some(Duration::from_millis(100)),
+            // Or it may just be slow.
+            3..10 => Some(Duration::from_secs(2)),
+            // A flood of slow messages must not hide a ban for good.
+            _ => None,
+        }
     }
 }
