@@ -148,8 +148,9 @@ impl Plan {
     /// `None`, another task finishes it instead.
     pub(crate) fn max_pause(&self) -> Option<Duration> {
         match (self.began_at - self.first_tried_at).as_secs() {
-            // The message's handler may be waiting for the hook's connection.
-            0..3 => Some(Duration::from_millis(100)),
+            // The message's handler may be waiting for the hook's connection. The number is not
+            // round, so that the retries do not fall in step with messages from a timer.
+            0..3 => Some(Duration::from_millis(109)),
             // Or it may just be slow.
             3..10 => Some(Duration::from_secs(2)),
             // A flood of slow messages must not hide a ban for good.
