@@ -15,9 +15,10 @@
 //! Where there is none of them the test fails, and says what would help, unless it has asked
 //! [`missing`] first. Nothing is installed. On Windows, the second way is not available.
 //!
-//! A [`Balancer`], a [`Pooler`] and [`mysql`] are always this machine's programs. An [`Authority`]
-//! issues certificates, for these servers and for the nodes of a cluster, and a [`Provider`] signs
-//! users out. A [`SmallDisk`] can be full, and [`nodes`] are processes that a test controls.
+//! A [`Balancer`], a [`Pooler`], an [`OpenIdServer`] and [`mysql`] are always this machine's
+//! programs. An [`Authority`] issues certificates, for these servers and for the nodes of a
+//! cluster, and a [`Provider`] signs users out. A [`SmallDisk`] can be full, and [`nodes`] are
+//! processes that a test controls.
 //!
 //! [`redis`], [`redis_cluster`], [`redis_sentinel`], [`postgres`] and [`mysql`] are one each for
 //! all tests of a process, which keep apart by prefix or schema. Whatever was started here ends
@@ -42,6 +43,7 @@ mod disk;
 pub mod images;
 mod mysql;
 pub mod nodes;
+mod openid;
 mod pooler;
 mod postgres;
 mod process;
@@ -61,6 +63,7 @@ pub use balancer::Balancer;
 pub use device::DeviceKey;
 pub use disk::SmallDisk;
 pub use mysql::{MySqlServer, mysql};
+pub use openid::OpenIdServer;
 pub use pooler::Pooler;
 pub use postgres::{PostgresServer, postgres};
 pub use process::{eventually, until};
