@@ -5,7 +5,8 @@ use std::{collections::HashMap, env};
 
 use axum::Router;
 use axum::extract::{Query, State};
-use axum::response::{Html, Redirect};
+use axum::http::StatusCode;
+use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use serde::Deserialize;
 use session_tower::{
@@ -14,8 +15,11 @@ use session_tower::{
 };
 use sqlx::SqlitePool;
 
-const STATE: Key<String> = Key::new("oauth-state");
-const RETURN_TO: Key<String> = Key::new("return-to");
+/// The `state` and the return path of each sign-in that has begun, newest first: one for each tab.
+const ATTEMPTS: Key<Attempts> = Key::new("sign-in-attempts");
+const MAX_ATTEMPTS: usize = 8;
+
+type Attempts = Vec<(String, String)>;
 
 #[derive(Clone)]
 pub struct App {
@@ -34,12 +38,15 @@ async fn begin(
 ) -> Result<Redirect, Error> {
     // The callback must bring this value back, which ties it to this browser (against login CSRF).
     let state = format!("{:032x}", rand::random::<u128>());
-    session.insert(STATE, &state).await?;
+    let return_to = return_path(query.get("return_to").map_or("/", String::as_str));
 
-    let return_to = query.get("return_to").map_or("/", String::as_str);
-    session
-        .insert(RETURN_TO, &return_path(return_to).to_owned())
-        .await?;
+    let add = |attempts: Option<Attempts>| {
+        let mut attempts = attempts.unwrap_or_default();
+        attempts.insert(0, (state.clone(), return_to.to_owned()));
+        attempts.truncate(MAX_ATTEMPTS);
+        attempts
+    };
+    session.update(ATTEMPTS, add).await?;
 
     let App {
         pages, client_id, ..
@@ -51,7 +58,9 @@ async fn begin(
 
 #[derive(Deserialize)]
 struct Callback {
-    code: String,
+    /// Missing if the user has declined.
+    code: Option<String>,
+    #[serde(default)]
     state: String,
 }
 
@@ -94,12 +103,17 @@ async fn callback(
     session: Session,
     State(app): State<App>,
     Query(query): Query<Callback>,
-) -> Result<Redirect, Error> {
-    if session.remove(STATE).await? != Some(query.state) {
-        return Err(Problem::CROSS_ORIGIN.into());
-    }
+) -> Result<Response, Error> {
+    let mut attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
+    let position = attempts.iter().position(|(state, _)| *state == query.state);
+    let Some((position, code)) = position.zip(query.code) else {
+        return no_sign_in(&session).await;
+    };
 
-    let user = user(&app, &query.code).await.map_err(|error| {
+    let (_, return_to) = attempts.remove(position);
+    session.insert(ATTEMPTS, &attempts).await?;
+
+    let user = user(&app, &code).await.map_err(|error| {
         eprintln!("{error}");
         Problem::INTERNAL
     })?;
@@ -110,9 +124,17 @@ async fn callback(
         .sign_in(SignIn::new(ticket).from_any_origin())
         .await?;
 
-    Ok(Redirect::to(
-        &session.remove(RETURN_TO).await?.unwrap_or_default(),
-    ))
+    Ok(Redirect::to(&return_to).into_response())
+}
+
+/// Responds to a declined sign-in, or to a used callback, as from the back button.
+async fn no_sign_in(session: &Session) -> Result<Response, Error> {
+    if session.subject().await?.is_some() {
+        return Ok(Redirect::to("/").into_response());
+    }
+
+    let page = Html("You are not logged in. <a href=/login>Try again</a>");
+    Ok((StatusCode::FORBIDDEN, page).into_response())
 }
 
 async fn log_out(session: Session) -> Result<Redirect, Error> {

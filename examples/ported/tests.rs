@@ -90,11 +90,23 @@ async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
     });
     for _ in 0..2 {
         let browser = app.client();
-        let sent = browser.post("/login?return_to=%2F%3Fa%3D1", &()).await;
-        let (_, state) = sent.location().split_once("state=").unwrap();
-        let path = format!("/oauth/callback?code=1&state={state}");
-        assert_eq!(app.client().get(&path).await.status(), 403);
-        assert_eq!(browser.get(&path).await.location(), "/?a=1");
+        let callback = async |tab: u8, outcome: &str| {
+            let login = format!("/login?return_to=%2F%3Fa%3D{tab}");
+            let sent = browser.post(&login, &()).await;
+            let (_, state) = sent.location().split_once("state=").unwrap();
+            format!("/oauth/callback?{outcome}&state={state}")
+        };
+        let first = callback(1, "code=1").await;
+        let second = callback(2, "code=2").await;
+        let declined = callback(3, "error=access_denied").await;
+
+        assert!(browser.get(&declined).await.text().contains("Try again"));
+        assert_eq!(app.client().get(&first).await.status(), 403);
+        assert_eq!(browser.get(&first).await.location(), "/?a=1");
+        assert_eq!(browser.get(&second).await.location(), "/?a=2");
+
+        // The back button.
+        assert_eq!(browser.get(&first).await.location(), "/");
         assert_eq!(browser.get("/").await.text(), "You are user 1.");
     }
 }
