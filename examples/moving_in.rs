@@ -12,9 +12,11 @@ use axum::Router;
 use axum::routing::{get, post};
 use http::StatusCode;
 use serde_json::Value;
-use session_tower::{Adopted, Adoption, BoxError, Error, Session, SessionLayer, Sessions, Site};
+use session_tower::{
+    Adopted, Adoption, BoxError, Error, Session, SessionLayer, Sessions, SignedIn, Site,
+};
 
-/// Django's `SESSION_COOKIE_AGE`.
+/// Django's `SESSION_COOKIE_AGE`, or the most that it passes to `set_expiry`, if that is longer.
 const LIFETIME: Duration = Duration::from_secs(14 * 24 * 60 * 60);
 
 /// The reply of the old application.
@@ -59,6 +61,11 @@ async fn home(session: Session) -> Result<String, Error> {
     ))
 }
 
+/// Django calls this as long as it serves some of the routes.
+async fn me(user: SignedIn) -> String {
+    user.subject().to_string()
+}
+
 async fn sign_out(session: Session) -> Result<(), Error> {
     Ok(session.sign_out().await?)
 }
@@ -72,12 +79,14 @@ pub fn app(sessions: Sessions, site: &Site, old_application: &str) -> Router {
     let client = reqwest::Client::new();
     let url = format!("{old_application}/internal/session");
     let adoption = Adoption::new(LIFETIME, move |cookie| {
-        let cookie = format!("sessionid={cookie}");
+        // Django's cookie has the second name while you move route by route.
+        let cookie = format!("sessionid={cookie}; django={cookie}");
         look_up(client.get(&url).header("cookie", cookie))
     });
 
     Router::new()
         .route("/", get(home))
+        .route("/me", get(me))
         .route("/sign-out", post(sign_out))
         .route("/sign-out-everywhere", post(sign_out_everywhere))
         .layer(SessionLayer::for_site(sessions, site).with_adoption("sessionid", adoption))
