@@ -12,7 +12,7 @@ use crate::programs::{self, Kind, Program, Variables, cargo_test};
 use crate::servers::{self, Choice};
 use crate::steps::{Context, Report};
 use crate::tier::Tier;
-use crate::tools::{CHROMIUM, COMPOSE, HTMX, OTHER_MYSQL, OTHER_REDIS, Tool};
+use crate::tools::{CHROMIUM, COMPOSE, HTMX, OPENID_SERVER, OTHER_MYSQL, OTHER_REDIS, Tool};
 
 /// The programs that run the conformance suite, on all our stores and on one written from the
 /// documentation alone; and those that run the HTTP suite, on each framework.
@@ -55,6 +55,9 @@ const CHROMIUM_VARIABLE: &str = "SESSION_TEST_CHROMIUM";
 /// Names the package with htmx.
 const HTMX_VARIABLE: &str = "SESSION_TEST_HTMX";
 
+/// Names the program of the OpenID provider.
+const OPENID_VARIABLE: &str = "SESSION_TEST_OPENID_SERVER";
+
 /// Most cases wait for a clock or a server.
 const MANY_AT_ONCE: [&str; 2] = ["--test-threads", "8"];
 
@@ -76,11 +79,11 @@ pub(crate) fn suite(context: &Context) -> Report {
 }
 
 pub(crate) fn integration(context: &Context) -> Report {
-    ordinary(context, Tier::Quick)
+    ordinary(context, Tier::Quick, &Vec::new())
 }
 
 pub(crate) fn system(context: &Context) -> Report {
-    ordinary(context, Tier::Ci)
+    with_openid_server(context, |tools| ordinary(context, Tier::Ci, tools))
 }
 
 pub(crate) fn operations(context: &Context) -> Report {
@@ -89,7 +92,7 @@ pub(crate) fn operations(context: &Context) -> Report {
 }
 
 pub(crate) fn soak(context: &Context) -> Report {
-    ordinary(context, Tier::Release)
+    ordinary(context, Tier::Release, &Vec::new())
 }
 
 /// The simulation of whole nodes, of which the step `unit` plays a sample.
@@ -103,7 +106,7 @@ pub(crate) fn stories(context: &Context) -> Report {
 }
 
 /// Runs the test programs of one tier that no other step is for.
-fn ordinary(context: &Context, tier: Tier) -> Report {
+fn ordinary(context: &Context, tier: Tier, tools: &Variables) -> Report {
     let is_chosen = |program: &Program| {
         program.kind == Kind::Integration
             && program.tier == tier
@@ -114,7 +117,7 @@ fn ordinary(context: &Context, tier: Tier) -> Report {
     with_servers(context, &Choice::Usual, |variables| {
         // Most of these tests wait. A program may choose another number for itself.
         let threads = [("RUST_TEST_THREADS", "4".into())];
-        let variables = [&variables[..], &threads].concat();
+        let variables = [&variables[..], &threads, tools].concat();
         if context.tier > Tier::Quick || tier > Tier::Quick {
             return run(context, is_chosen, &WITH_PROGRAMS, &variables);
         }
@@ -172,7 +175,9 @@ pub(crate) fn timing(context: &Context) -> Report {
 
 /// The tests of what was recorded of earlier releases.
 pub(crate) fn recorded(context: &Context) -> Report {
-    of_releases(context, |name| name != TOGETHER)
+    with_openid_server(context, |tools| {
+        of_releases(context, |name| name != TOGETHER, tools)
+    })
 }
 
 /// Servers of earlier releases beside today's.
@@ -182,7 +187,7 @@ pub(crate) fn together(context: &Context) -> Report {
         .current_dir(&context.workspace.root);
     match process::output(&mut git, GIT_LIMIT) {
         Ok(is_shallow) if is_shallow.trim() != "true" => {
-            of_releases(context, |name| name == TOGETHER)
+            of_releases(context, |name| name == TOGETHER, &Vec::new())
         }
         Ok(_) => Report::could_not_run(
             "this clone does not have the whole history: run `git fetch --unshallow --tags`",
@@ -191,13 +196,21 @@ pub(crate) fn together(context: &Context) -> Report {
     }
 }
 
-fn of_releases(context: &Context, is_chosen: impl Fn(&str) -> bool) -> Report {
+fn of_releases(context: &Context, is_chosen: impl Fn(&str) -> bool, tools: &Variables) -> Report {
     let is_chosen = |program: &Program| {
         program.kind == Kind::Integration
             && [RELEASES, OLD_PROGRAMS].contains(&program.package.as_str())
             && is_chosen(&program.name)
     };
-    run(context, is_chosen, &MANY_AT_ONCE, &Vec::new())
+    run(context, is_chosen, &MANY_AT_ONCE, tools)
+}
+
+/// Runs tests with the variable by which they find the OpenID provider.
+fn with_openid_server(context: &Context, tests: impl FnOnce(&Variables) -> Report) -> Report {
+    match OPENID_SERVER.ensure(&context.workspace) {
+        Ok(program) => tests(&vec![(OPENID_VARIABLE, program.into())]),
+        Err(why) => Report::check(Err(why)),
+    }
 }
 
 /// The suite on servers in containers, and the tests of containers themselves and of the files that

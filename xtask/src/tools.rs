@@ -34,8 +34,8 @@ enum Source {
     Debian,
     /// This package of conda-forge.
     Conda(&'static str),
-    /// This package of PyPI, without those that it needs.
-    Python(&'static str),
+    /// This package of PyPI, with one more argument for pip.
+    Python(&'static str, &'static str),
     /// The crate of the tool's name in this version, compiled.
     Crate(&'static str),
 }
@@ -86,8 +86,18 @@ pub(crate) const FIREFOX: Tool = Tool::debian("firefox-esr", &["firefox-esr", "f
 pub(crate) const HTMX: Tool = Tool {
     name: "django-htmx",
     programs: &["django_htmx/__init__.py"],
-    sources: &[Source::Python("django-htmx==1.29.0")],
+    sources: &[Source::Python("django-htmx==1.29.0", "--no-deps")],
 };
+
+/// An OpenID provider. It uses parts of Authlib that are about to be removed.
+pub(crate) const OPENID_SERVER: Tool = Tool {
+    name: "oidc-provider-mock",
+    programs: &["bin/oidc-provider-mock"],
+    sources: &[Source::Python("oidc-provider-mock==0.3.4", "authlib<1.11")],
+};
+
+/// A legacy application to move in from.
+pub(crate) const DJANGO: Tool = Tool::debian("python3-django", &["django/__init__.py"]);
 
 /// Runs the manual's JavaScript.
 pub(crate) const NODE: Tool = Tool::debian("nodejs", &["node"]);
@@ -104,7 +114,7 @@ pub(crate) const OPENSSL: Tool = Tool::debian("openssl", &["openssl"]);
 /// Signals for the servers that tests start.
 pub(crate) const KILL: Tool = Tool::debian("procps", &["kill"]);
 
-/// The installer of [`HTMX`].
+/// The installer of PyPI's packages.
 const PIP: Tool = Tool::debian("python3-pip", &["pip3", "pip"]);
 
 /// Tokens in Python.
@@ -244,7 +254,7 @@ impl Tool {
     fn folders(&self, workspace: &Workspace) -> Vec<PathBuf> {
         let own = self.sources.iter().filter_map(|source| match source {
             Source::Conda(package) => Some(conda_folder(workspace, package).join("bin")),
-            Source::Python(package) => Some(python_folder(workspace, package)),
+            Source::Python(package, _) => Some(python_folder(workspace, package)),
             Source::Debian | Source::Crate(_) => None,
         });
         match self.sources {
@@ -264,9 +274,9 @@ impl Source {
                 let folder = conda_folder(workspace, package);
                 Ok(vec![install_conda(&conda(workspace)?, &folder, &[package])])
             }
-            Self::Python(package) => {
+            Self::Python(package, argument) => {
                 let pip = PIP.ensure(workspace)?;
-                Ok(vec![install_python(workspace, package, &pip)])
+                Ok(vec![install_python(workspace, package, argument, &pip)])
             }
             Self::Crate(version) => Ok(vec![install_crate(workspace, name, version)]),
         }
@@ -449,7 +459,8 @@ mod tests {
 
     #[test]
     fn a_package_of_pypi_is_installed_into_the_checkout_alone() {
-        let install = install_python(&example(), "django-htmx==1.29.0", Path::new("pip3"));
+        let pip = Path::new("pip3");
+        let install = install_python(&example(), "django-htmx==1.29.0", "--no-deps", pip);
         assert_eq!(
             process::shown(&install),
             "pip3 install --quiet --no-deps django-htmx==1.29.0 --target \

@@ -15,7 +15,16 @@ const PAGES: &str = "examples";
 const TESTS: &str = "examples/tests.rs";
 
 /// Git's patterns for these tests and programs.
-const PROGRAMS: [&str; 3] = ["examples/*.rs", ":!examples/docs.rs", ":!examples/phone.rs"];
+const PROGRAMS: [&str; 5] = [
+    "examples/*.rs",
+    ":!examples/django.rs",
+    ":!examples/docs.rs",
+    ":!examples/openid",
+    ":!examples/phone.rs",
+];
+
+/// The package of the OpenID examples, which has a `tests.rs` of its own.
+const OPENID: &str = "examples/openid";
 
 /// The stores of the guide "Write a store".
 const STORES: &str = "tests/third-party/src";
@@ -147,6 +156,11 @@ mod documentation;
 
     if is_new(root, &PROGRAMS, earlier)? {
         main += &format!("\n{}\n", include(TESTS));
+    }
+
+    if is_new(root, &[OPENID], earlier)? {
+        let tests = include(&format!("{OPENID}/tests.rs"));
+        main += &format!("\nmod openid {{\n    {tests}\n}}\n");
     }
 
     let stores = root.join(STORES);

@@ -3,9 +3,9 @@
 use super::{Stage, Step};
 use crate::tier::Tier;
 use crate::tools::{
-    ACTIONLINT, AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, FIREFOX, HAPROXY, IP, IPTABLES, JOSE,
-    KILL, MARIADB, NGINX, NODE, NODE_HTTP_PROXY, OAUTHLIB, OPENSSL, PGBOUNCER, POSTGRES, PROMTOOL,
-    PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, VALGRIND,
+    ACTIONLINT, AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, DJANGO, FIREFOX, HAPROXY, IP, IPTABLES,
+    JOSE, KILL, MARIADB, NGINX, NODE, NODE_HTTP_PROXY, OAUTHLIB, OPENID_SERVER, OPENSSL, PGBOUNCER,
+    POSTGRES, PROMTOOL, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, VALGRIND,
 };
 use crate::{
     checks, dependencies, floors, footprint, fuzz, instructions, links, mutants, newest, releases,
@@ -64,8 +64,20 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[
-            REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL, OPENSSL, AUTHLIB,
+            REDIS,
+            POSTGRES,
+            MARIADB,
+            PGBOUNCER,
+            CURL,
+            HAPROXY,
+            NGINX,
+            IP,
+            KILL,
+            OPENSSL,
+            AUTHLIB,
             OAUTHLIB,
+            OPENID_SERVER,
+            DJANGO,
         ],
         run: suites::system,
     },
@@ -98,7 +110,7 @@ pub(crate) const STEPS: &[Step] = &[
         why: "what each release stored opens, its examples work, and its demo's flags, routes and metrics are there",
         tier: Tier::Ci,
         stage: Stage::Tests,
-        needs: &[REDIS, POSTGRES, MARIADB],
+        needs: &[REDIS, POSTGRES, MARIADB, OPENID_SERVER],
         run: suites::recorded,
     },
     Step {

@@ -38,9 +38,14 @@ pub(super) fn install_conda(
     command
 }
 
-pub(super) fn install_python(workspace: &Workspace, package: &str, pip: &Path) -> Command {
+pub(super) fn install_python(
+    workspace: &Workspace,
+    package: &str,
+    argument: &str,
+    pip: &Path,
+) -> Command {
     let mut command = Command::new(pip);
-    command.args(["install", "--quiet", "--no-deps", package, "--target"]);
+    command.args(["install", "--quiet", argument, package, "--target"]);
     command.arg(python_folder(workspace, package));
     command
 }
