@@ -12,6 +12,8 @@ impl Transport {
     /// Adopts the sessions of the system that the application used before, into `sessions`.
     /// `cookie` is the name of that system's cookie, or a [`PreviousCookie`] if it has a path or a
     /// domain. It is removed once the browser presents ours, and may have the same name as ours.
+    ///
+    /// A second call replaces the first.
     #[must_use]
     pub fn with_adoption(
         mut self,

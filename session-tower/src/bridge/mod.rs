@@ -187,6 +187,9 @@ impl Bridge {
     /// `set_expiry`: the legacy store does not record who has chosen "remember me".
     ///
     /// Adopted sessions then get no automatic renewal, which would revoke the legacy cookie.
+    ///
+    /// **Do not use this to run both systems side by side:** a sign-out on a legacy server does not
+    /// end the adopted session.
     #[must_use]
     pub fn with_old_cookie_kept(mut self, is_kept: bool) -> Self {
         self.keeps_legacy_cookie = is_kept;

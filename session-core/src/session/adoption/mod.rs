@@ -56,7 +56,7 @@ impl Adoption {
     /// Creates the hook. `lifetime` is the longest that a session lasts in the legacy system
     /// without being used there, "remember me" included: sign-outs are remembered for that long.
     ///
-    /// `find` gets the cookie's value as the browser sent it, and must verify it. It returns `None`
+    /// `find` gets the cookie's value without its quotes, and must verify it. It returns `None`
     /// if the cookie opens no live session, and must not extend one that it finds. An error, or no
     /// result within 5 s, is an outage: the response is 503, and the cookie stays.
     pub fn new<F>(lifetime: Duration, find: impl Fn(String) -> F + Send + Sync + 'static) -> Self
@@ -75,6 +75,9 @@ impl Adoption {
     ///
     /// Adopted sessions then ignore [`Adopted::remember`], and get no automatic renewal, which
     /// would revoke that cookie.
+    ///
+    /// **Do not use this to run both systems side by side.** A sign-out in the legacy system does
+    /// not end the adopted session, so the browser's next user would get this one's account.
     ///
     /// ```
     /// # use session_core::Adoption;
