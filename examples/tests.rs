@@ -12,8 +12,6 @@ mod api;
 mod b2b;
 #[path = "b2b/tests.rs"]
 mod b2b_tests;
-#[path = "bff.rs"]
-mod bff;
 #[path = "counter.rs"]
 mod counter;
 #[path = "encrypted.rs"]
@@ -22,16 +20,12 @@ mod encrypted;
 mod lifecycle;
 #[path = "moving_in.rs"]
 mod moving_in;
-#[path = "oauth.rs"]
-mod oauth;
 #[path = "ported/oauth2.rs"]
 mod ported_oauth2;
 #[path = "ported/sqlite.rs"]
 mod ported_sqlite;
 #[path = "ported/tests.rs"]
 mod ported_tests;
-#[path = "provider_logout.rs"]
-mod provider_logout;
 #[path = "readme.rs"]
 mod readme;
 #[path = "stream.rs"]
@@ -45,20 +39,16 @@ mod tutorial;
 #[path = "web_view.rs"]
 mod web_view;
 
-use std::future::ready;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::routing::{get, post};
+use axum::routing::get;
 use axum::{Json, Router};
-use futures_util::future::join_all;
 use http::{HeaderMap, Request, StatusCode};
 use serde_json::json;
-use session_core::store::{Clock as _, SessionStore};
-use session_tower::testing::{TestApp, TestClient};
-use session_tower::tokens::{IdentityProvider, Secret};
+use session_core::store::SessionStore;
+use session_tower::testing::TestApp;
+use session_tower::tokens::Secret;
 use session_tower::{ManualClock, SessionLayer, Sessions, Site, Users};
 use store_layers::EncryptionKey;
 use store_memory::MemoryStore;
@@ -252,74 +242,9 @@ async fn stream_ends_with_the_session() {
 }
 
 #[tokio::test]
-async fn oauth_signs_in_whom_the_provider_names_and_only_the_browser_that_began() {
-    let address = serve(Router::new().route("/user", post("583231"))).await;
-    let app = TestApp::new(MemoryStore::new(), |sessions| {
-        oauth::app(sessions, &site(), oauth::Provider(address))
-    });
-    let browser = app.client();
-    let sent = browser.get("/sign-in").await;
-    let (_, state) = sent.location().split_once("state=").unwrap();
-    let callback = async |browser: &TestClient| {
-        let request = Request::get(format!("/callback?code=1&state={state}"))
-            .header("sec-fetch-site", "cross-site");
-        browser
-            .request(request.body(Body::empty()).unwrap())
-            .await
-            .status()
-    };
-    assert_eq!(callback(&app.client()).await, 403);
-    assert_eq!(callback(&browser).await, 303);
-    assert_eq!(browser.get("/").await.text(), "You are user 583231.");
-}
-
-#[tokio::test]
-async fn bff_spends_a_refresh_token_once_and_signs_out_when_the_provider_refuses_it() {
-    // The provider answers the sign-in and one refresh.
-    let calls = Arc::new(AtomicU32::new(0));
-    let token = move || {
-        ready(Json(match calls.fetch_add(1, Ordering::Relaxed) {
-            0 | 1 => json!({ "access_token": "a", "refresh_token": "r", "expires_in": 300 }),
-            _ => json!({ "error": "invalid_grant" }),
-        }))
-    };
-    let user = get(Json(json!({ "sub": "17" })));
-    let stand_in = Router::new()
-        .route("/token/", post(token))
-        .route("/userinfo/", user);
-    let provider = bff::Provider {
-        address: serve(stand_in).await,
-        client: ("shop".to_owned(), "secret".to_owned()),
-        http: reqwest::Client::new(),
-    };
-    let clock = ManualClock::default();
-    let store = MemoryStore::builder().clock(clock.clone()).build();
-    let app = TestApp::new(store, |sessions| {
-        bff::app(sessions, &site(), provider).unwrap()
-    });
-
-    let browser = app.client();
-    let sent = browser.get("/sign-in").await;
-    let state = sent
-        .location()
-        .split('&')
-        .find(|pair| pair.starts_with("state="));
-    let finish = format!("/finish?code=1&{}", state.unwrap());
-    assert_eq!(app.client().post(&finish, &()).await.status(), 403);
-    assert_eq!(browser.post(&finish, &()).await.status(), 200);
-    clock.advance(Duration::from_secs(300));
-    for reply in join_all((0..5).map(|_| browser.get("/api"))).await {
-        assert_eq!(reply.text(), r#"{"sub":"17"}"#);
-    }
-    clock.advance(Duration::from_secs(300));
-    assert_eq!(browser.get("/api").await.status(), 401);
-    assert!(app.sessions().devices_of(17).await.unwrap().is_empty());
-}
-
-#[tokio::test]
 async fn moving_in_keeps_user_and_cart_and_takes_a_wrong_address_for_an_outage() {
     let view = async |headers: HeaderMap| {
-        if headers["cookie"] != "sessionid=live" {
+        if headers["cookie"] != "sessionid=live; django=live" {
             return Err(StatusCode::NO_CONTENT);
         }
         Ok(Json(json!({
@@ -417,31 +342,6 @@ async fn web_view_is_signed_in_by_a_link_for_one_use_and_ends_with_the_phone() {
     assert_eq!(view.get("/orders").await.text(), "The orders of user 1");
     let thief = app.client();
     assert_eq!(thief.post("/open", &[("code", code)]).await.status(), 403);
-}
-
-#[tokio::test]
-async fn provider_logout_ends_the_session_that_the_provider_names() {
-    const ISSUER: &str = "https://login.example.com";
-    let stand_in = test_servers::Provider::default();
-    let provider = IdentityProvider::new(ISSUER, "my-client-id", &stand_in.keys("1")).unwrap();
-    let clock = ManualClock::default();
-    let store = MemoryStore::builder().clock(clock.clone()).build();
-    let app = TestApp::new(store, |sessions| {
-        provider_logout::app(sessions, &site(), provider)
-    });
-    let laptop = app.client();
-    let tablet = app.client();
-    for (browser, sid) in [(&laptop, "1"), (&tablet, "2")] {
-        let claims = [("iss", ISSUER), ("sub", "alice"), ("sid", sid)];
-        browser.post("/sign-in", &claims).await;
-        assert_eq!(browser.get("/").await.text(), "Hello, alice!");
-    }
-    let now = clock.now().as_millis() / 1000;
-    let form = stand_in.logout_form(ISSUER, "my-client-id", "1", now);
-    let told = Request::post("/signed-out").body(Body::from(form)).unwrap();
-    assert_eq!(app.client().request(told).await.status(), 200);
-    assert_eq!(laptop.get("/").await.status(), 401);
-    assert_eq!(tablet.get("/").await.status(), 200);
 }
 
 #[tokio::test]

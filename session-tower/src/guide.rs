@@ -46,7 +46,7 @@
 //!
 //! - [Issue tokens](self::tokens)
 //! - [Sign a web view in](self::web_views)
-//! - [Accept an identity provider's logout](self::identity_providers)
+//! - [Sign in with an identity provider](self::identity_providers)
 //! - [Refresh a provider's OAuth token](self::provider_tokens)
 //!
 //! # Migrate
@@ -112,12 +112,11 @@ macro_rules! pages {
             "`sign_up.rs`": "examples/accounts/sign_up.rs",
             "`examples/accounts`": "examples/accounts",
             "`examples/api.rs`": "examples/api.rs",
-            "`examples/bff.rs`": "examples/bff.rs",
             "`examples/encrypted.rs`": "examples/encrypted.rs",
             "`examples/moving_in.rs`": "examples/moving_in.rs",
-            "`examples/oauth.rs`": "examples/oauth.rs",
+            "`examples/openid`": "examples/openid",
+            "`examples/openid/bff.rs`": "examples/openid/bff.rs",
             "`examples/phone.rs`": "examples/phone.rs",
-            "`examples/provider_logout.rs`": "examples/provider_logout.rs",
             "`examples/stream.rs`": "examples/stream.rs",
             "`examples/support.rs`": "examples/support.rs",
             "`examples/web_view.rs`": "examples/web_view.rs",
