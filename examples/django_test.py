@@ -21,6 +21,7 @@ RUST, DJANGO, PAGE = sys.argv[1:]
 
 folder = TemporaryDirectory()
 settings.configure(
+    DEBUG=True,
     SECRET_KEY="test",
     ALLOWED_HOSTS=["127.0.0.1"],
     ROOT_URLCONF=__name__,
@@ -48,7 +49,7 @@ def notes(request: HttpRequest) -> HttpResponse:
 
 
 # The move, as the page prints it.
-recipe: dict = {}
+recipe: dict = {"__name__": "recipe"}
 exec("\n".join(re.findall(r"```python\n(.*?)```", PAGE, re.DOTALL)), recipe)
 user_from_rust = recipe["user_from_rust"]
 urlpatterns = [path("", notes), path("internal/session", recipe["session"])]

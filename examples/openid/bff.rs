@@ -133,7 +133,8 @@ async fn api(
     reply.map(Json).map_err(Failure::Provider)
 }
 
-/// Fails with `Expired` if only a new sign-in can bring new tokens.
+/// Fails with `Expired` if only a new sign-in can bring new tokens. A refusal without
+/// `invalid_grant`, such as Glewlwyd's, counts as an outage.
 async fn refresh(
     provider: Arc<Provider>,
     held: Granted,

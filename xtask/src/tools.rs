@@ -89,11 +89,11 @@ pub(crate) const HTMX: Tool = Tool {
     sources: &[Source::Python("django-htmx==1.29.0", "--no-deps")],
 };
 
-/// An OpenID provider. It uses parts of Authlib that are about to be removed.
+/// An OpenID provider. Its sign-in fails with the newest Authlib.
 pub(crate) const OPENID_SERVER: Tool = Tool {
     name: "oidc-provider-mock",
     programs: &["bin/oidc-provider-mock"],
-    sources: &[Source::Python("oidc-provider-mock==0.3.4", "authlib<1.11")],
+    sources: &[Source::Python("oidc-provider-mock==0.3.4", "authlib<1.7")],
 };
 
 /// A legacy application to move in from.

@@ -30,7 +30,7 @@ impl OpenIdServer {
         let program = env::var_os("SESSION_TEST_OPENID_SERVER")
             .map(PathBuf::from)
             .or_else(|| programs::find("oidc-provider-mock", &[]))
-            .ok_or("run `pipx install oidc-provider-mock`, or `cargo xtask test --ci`")?;
+            .ok_or("oidc-provider-mock is missing: `cargo xtask test --ci` installs it")?;
 
         let command = [
             "env".to_owned(),
