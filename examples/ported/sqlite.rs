@@ -3,9 +3,10 @@
 
 use axum::extract::State;
 use axum::http::Uri;
-use axum::response::{Html, Redirect};
+use axum::response::Redirect;
 use axum::routing::{get, post};
 use axum::{Form, Router};
+use maud::{Markup, html};
 use serde::Deserialize;
 use session_tower::{
     BoxError, Current, Error, Session, SessionLayer, Sessions, SignInQuery, Site, Subject, Users,
@@ -57,10 +58,16 @@ struct Credentials {
     password: String,
 }
 
-async fn form(session: Session) -> Result<Html<String>, Error> {
+async fn form(session: Session) -> Result<Markup, Error> {
     let messages = session.flashes().await?.join(" ");
-    let fields = "<input name=username><input name=password type=password><button>Log in</button>";
-    Ok(Html(format!("{messages}<form method=post>{fields}</form>")))
+    Ok(html! {
+        (messages)
+        form method="post" {
+            input name="username";
+            input name="password" type="password";
+            button { "Log in" }
+        }
+    })
 }
 
 async fn log_in(

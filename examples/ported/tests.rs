@@ -32,6 +32,22 @@ async fn ported_sqlite_signs_in_the_users_of_its_table_and_does_not_tell_which_n
 }
 
 #[tokio::test]
+async fn ported_sqlite_shows_a_name_as_text() {
+    let (_folder, file, store) = database().await;
+    let users = ported_sqlite::users(&file).await.unwrap();
+    let rename = sqlx::query("UPDATE users SET username = '<b>'");
+    rename.execute(&users.0).await.unwrap();
+    let app = with_users(store, users.clone(), |sessions| {
+        ported_sqlite::app(sessions, &crate::site(), users)
+    });
+
+    let browser = app.client();
+    let form = [("username", "<b>"), ("password", "hunter42")];
+    browser.post("/login", &form).await;
+    assert!(browser.get("/login").await.text().contains("as &lt;b&gt;."));
+}
+
+#[tokio::test]
 async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
     let new_hash = password_auth::generate_hash("a new one");
     // A sign-in is held back before its ticket is issued, after that, and before it is stored.
