@@ -60,6 +60,7 @@ type Reply = Result<Response, Error>;
 async fn page(session: Session, body: Markup) -> Reply {
     let page = html! {
         (DOCTYPE)
+        meta name="viewport" content="width=device-width";
         @for message in session.flash_messages().await? {
             p class=(message.level) { (message.text) }
         }
@@ -69,13 +70,16 @@ async fn page(session: Session, body: Markup) -> Reply {
 }
 
 async fn form(session: Session, button: &str) -> Reply {
-    let submit_once = "this.querySelector('button').disabled = true";
+    let submit_once = "const button = this.querySelector('button');
+        button.disabled = true;
+        window.onpagehide = () => button.disabled = false";
     let form = html! {
         form method="post" onsubmit=(submit_once) {
-            label { "Email" input name="email" type="email"; }
-            label { "Password" input name="password" type="password"; }
+            p { label { "Email " input name="email" type="email"; } }
+            p { label { "Password " input name="password" type="password"; } }
             button { (button) }
         }
+        p { a href="/sign-in" { "Sign in" } " · " a href="/sign-up" { "Sign up" } }
     };
     page(session, form).await
 }
