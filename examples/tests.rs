@@ -2,9 +2,7 @@
 
 #![allow(dead_code, reason = "each example has a `main` of its own")]
 
-#[path = "accounts/main.rs"]
-mod accounts;
-#[path = "accounts/tests/mod.rs"]
+#[path = "accounts/tests/main.rs"]
 mod accounts_tests;
 #[path = "api.rs"]
 mod api;
@@ -92,6 +90,18 @@ async fn serve(stand_in: Router) -> String {
     let address = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, stand_in).into_future());
     address
+}
+
+#[test]
+fn accounts_passes_its_tests_on_postgresql_too() {
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .arg("accounts_tests::")
+        .env("ACCOUNTS_TEST_DATABASE_URL", test_servers::postgres().url())
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{text}");
+    assert!(!text.contains("running 0 tests"));
 }
 
 #[tokio::test]

@@ -20,9 +20,10 @@ use crate::workspace::Workspace;
 const PLAIN_LIMIT: Duration = Duration::from_secs(60 * 60);
 
 /// The stand-ins for the project's addresses, each with the ending of the files that may have it.
-const PLACEHOLDERS: [(&str, &str); 3] = [
+const PLACEHOLDERS: [(&str, &str); 4] = [
     ("toml", "https://example.com/sessions"),
     ("toml", "security@example.com"),
+    ("toml", "git = \"ADDRESS\""),
     ("md", "git = \"ADDRESS\""),
 ];
 
