@@ -7,17 +7,6 @@ use tracing::field::display;
 
 use super::db::Db;
 
-pub const TABLE: &str = "
-    CREATE TABLE IF NOT EXISTS attempts (
-        id INTEGER PRIMARY KEY AUTOINCREMENT,
-        kind TEXT NOT NULL,
-        email TEXT NOT NULL,
-        client TEXT NOT NULL,
-        at INTEGER NOT NULL DEFAULT (unixepoch()));
-    CREATE INDEX IF NOT EXISTS attempts_by_email ON attempts (email);
-    CREATE INDEX IF NOT EXISTS attempts_by_client ON attempts (client);
-    CREATE INDEX IF NOT EXISTS attempts_by_time ON attempts (at)";
-
 /// The attempts that are allowed in ten minutes.
 pub struct Limit {
     kind: &'static str,
@@ -65,13 +54,16 @@ impl Limit {
             .execute(&db.0)
             .await?;
 
-        // Insert before counting, so that simultaneous attempts see each other.
-        let attempt = sqlx::query("INSERT INTO attempts (kind, email, client) VALUES (?, ?, ?)")
+        // Commit before counting, so that simultaneous attempts see each other. That rules out a
+        // transaction, and `fetch_one`: SQLite commits only after the last row.
+        let sql = "INSERT INTO attempts (kind, email, client) VALUES ($1, $2, $3) RETURNING id";
+        let attempt: Option<i64> = sqlx::query_scalar(sql)
             .bind(self.kind)
             .bind(email)
             .bind(&client)
-            .execute(&db.0)
-            .await?;
+            .fetch_all(&db.0)
+            .await?
+            .pop();
 
         let (by_pair, by_email, by_client): (i64, i64, i64) = sqlx::query_as(
             "SELECT count(*) FILTER (WHERE email = $1 AND client = $2),
@@ -97,8 +89,8 @@ impl Limit {
         );
 
         // A refused attempt does not count, or one client could use up `per_email`.
-        sqlx::query("DELETE FROM attempts WHERE id = ?")
-            .bind(attempt.last_insert_rowid())
+        sqlx::query("DELETE FROM attempts WHERE id = $1")
+            .bind(attempt)
             .execute(&db.0)
             .await?;
         Ok(false)
@@ -106,7 +98,7 @@ impl Limit {
 
     /// Forgets this client's attempts at an address, once it has given the right password.
     pub async fn clear(&self, db: &Db, session: &SessionHandle, email: &str) -> sqlx::Result<()> {
-        sqlx::query("DELETE FROM attempts WHERE kind = ? AND email = ? AND client = ?")
+        sqlx::query("DELETE FROM attempts WHERE kind = $1 AND email = $2 AND client = $3")
             .bind(self.kind)
             .bind(email)
             .bind(client_of(session))

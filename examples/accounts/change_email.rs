@@ -50,7 +50,10 @@ async fn request(
     app: Shared,
     Form(Change { email, current }): Form<Change>,
 ) -> Reply {
-    if !is_deliverable(&email) || email == user.email {
+    if !is_deliverable(&email) {
+        return refuse(&session, pages::BAD_ADDRESS, form(&user, &email)).await;
+    }
+    if email == user.email {
         return refuse(&session, "Enter a new email address.", form(&user, &email)).await;
     }
     match check_current(&app.db, &session, &user, current).await? {
@@ -66,7 +69,7 @@ async fn request(
     for purpose in [APPROVE_EMAIL, CHANGE_EMAIL] {
         session.sessions().end_links(purpose, &user).await?;
     }
-    sqlx::query("UPDATE users SET new_email = ? WHERE id = ? AND stamp = ? AND email = ?")
+    sqlx::query("UPDATE users SET new_email = $1 WHERE id = $2 AND stamp = $3 AND email = $4")
         .bind(&email)
         .bind(user.id)
         .bind(&user.stamp)
@@ -121,18 +124,21 @@ async fn finish(session: InPerson, app: Shared, token: Path<String>) -> Reply {
     let email = new_email(&user);
 
     // Anybody can begin a sign-up with this address. That must not keep its owner from using it.
-    sqlx::query("DELETE FROM users WHERE email = ? AND password_hash IS NULL")
+    sqlx::query("DELETE FROM users WHERE email = $1 AND password_hash IS NULL")
         .bind(email)
         .execute(&app.db.0)
         .await?;
 
-    // `OR IGNORE` skips the row if another account has the address.
     let update = sqlx::query(
-        "UPDATE OR IGNORE users SET email = new_email, new_email = NULL
-         WHERE id = ? AND new_email = ? AND stamp = ?",
+        "UPDATE users SET email = new_email, new_email = NULL
+         WHERE id = $1 AND new_email = $2 AND stamp = $3",
     );
     let update = update.bind(user.id).bind(email).bind(&user.stamp);
-    if update.execute(&app.db.0).await?.rows_affected() == 0 {
+    let is_changed = match update.execute(&app.db.0).await {
+        Err(sqlx::Error::Database(error)) if error.is_unique_violation() => false,
+        result => result?.rows_affected() == 1,
+    };
+    if !is_changed {
         let link = html! { a href="/email" { "Try again" } };
         let reason = "This address is taken, or your account has changed meanwhile.";
         return refuse(&session, reason, Page("Change your address", link)).await;

@@ -1,22 +1,13 @@
-//! The table of users, in SQLite. No search finds a banned user.
+//! The table of users, in SQLite or PostgreSQL. No search finds a banned user.
 
 use session_tower::{BoxError, Subject, Users};
-use sqlx::sqlite::SqliteRow;
-use sqlx::{FromRow, Row, SqlitePool};
+use sqlx::any::{AnyRow, install_default_drivers};
+use sqlx::{AnyPool, AssertSqlSafe, FromRow, Row};
 
-use super::{attempts, invitations};
+use super::migrations;
 
-/// Without `AUTOINCREMENT`, a new user could get the id of a deleted one.
-const TABLE: &str = "
-    CREATE TABLE IF NOT EXISTS users (
-        id INTEGER PRIMARY KEY AUTOINCREMENT,
-        email TEXT NOT NULL UNIQUE,
-        new_email TEXT,
-        password_hash TEXT,
-        stamp BLOB NOT NULL DEFAULT (randomblob(16)),
-        banned INTEGER NOT NULL DEFAULT 0,
-        welcomed_at INTEGER NOT NULL DEFAULT (unixepoch()));
-    CREATE INDEX IF NOT EXISTS unconfirmed ON users (welcomed_at) WHERE password_hash IS NULL";
+/// Not `*`: on PostgreSQL, a new column would break the prepared statements of running servers.
+pub const USER_COLUMNS: &str = "id, email, new_email, password_hash, stamp";
 
 #[derive(Clone)]
 pub struct User {
@@ -31,15 +22,20 @@ pub struct User {
 }
 
 #[derive(Clone)]
-pub struct Db(pub SqlitePool);
+pub struct Db(pub AnyPool);
 
 impl Users for Db {
     type User = User;
 
     /// Also finds users who have no password yet: otherwise their links would not work.
     async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
-        let query = sqlx::query_as("SELECT * FROM users WHERE id = ? AND NOT banned");
-        Ok(query.bind(id.as_str()).fetch_optional(&self.0).await?)
+        let Ok(id) = id.as_str().parse::<i64>() else {
+            return Ok(None);
+        };
+
+        let sql = format!("SELECT {USER_COLUMNS} FROM users WHERE id = $1 AND NOT banned");
+        let query = sqlx::query_as(AssertSqlSafe(sql));
+        Ok(query.bind(id).fetch_optional(&self.0).await?)
     }
 
     fn id(user: &User) -> String {
@@ -52,22 +48,32 @@ impl Users for Db {
 }
 
 impl Db {
-    pub async fn open(file: &str) -> sqlx::Result<Self> {
-        let pool = SqlitePool::connect(&format!("sqlite:{file}?mode=rwc")).await?;
+    pub async fn sqlite(file: &str) -> sqlx::Result<Self> {
+        install_default_drivers();
+        let pool = AnyPool::connect(&format!("sqlite:{file}?mode=rwc")).await?;
         sqlx::raw_sql("PRAGMA journal_mode = WAL")
             .execute(&pool)
             .await?;
 
-        for table in [TABLE, attempts::TABLE, invitations::TABLES] {
-            sqlx::raw_sql(table).execute(&pool).await?;
-        }
+        migrations::run(&pool, migrations::SQLITE).await?;
+        Ok(Self(pool))
+    }
+
+    pub async fn postgres(url: &str) -> sqlx::Result<Self> {
+        install_default_drivers();
+        let pool = AnyPool::connect(url).await?;
+
+        migrations::run(&pool, migrations::POSTGRES).await?;
         Ok(Self(pool))
     }
 
     /// Finds only users who have finished signing up.
     pub async fn by_email(&self, email: &str) -> sqlx::Result<Option<User>> {
-        let sql = "SELECT * FROM users WHERE email = ? AND password_hash NOTNULL AND NOT banned";
-        sqlx::query_as(sql)
+        let sql = format!(
+            "SELECT {USER_COLUMNS} FROM users
+             WHERE email = $1 AND password_hash IS NOT NULL AND NOT banned"
+        );
+        sqlx::query_as(AssertSqlSafe(sql))
             .bind(email)
             .fetch_optional(&self.0)
             .await
@@ -77,25 +83,28 @@ impl Db {
     /// was loaded. So a slow request cannot undo a reset.
     pub async fn set_password(&self, user: &User, hash: &str) -> sqlx::Result<Option<User>> {
         // Guesses at the old password no longer count, and nor do the links that now end.
-        let sql = "DELETE FROM attempts WHERE email = ? AND kind IN ('password', 'reset', 'magic')";
+        let sql =
+            "DELETE FROM attempts WHERE email = $1 AND kind IN ('password', 'reset', 'magic')";
         sqlx::query(sql).bind(&user.email).execute(&self.0).await?;
 
-        let query = sqlx::query_as(
-            "UPDATE users SET password_hash = ?, stamp = randomblob(16), new_email = NULL
-             WHERE id = ? AND stamp = ? AND email = ? RETURNING *",
-        )
-        .bind(hash)
-        .bind(user.id)
-        .bind(&user.stamp)
-        .bind(&user.email);
+        let sql = format!(
+            "UPDATE users SET password_hash = $1, stamp = $2, new_email = NULL
+             WHERE id = $3 AND stamp = $4 AND email = $5 RETURNING {USER_COLUMNS}"
+        );
+        let query = sqlx::query_as(AssertSqlSafe(sql))
+            .bind(hash)
+            .bind(rand::random::<[u8; 16]>().to_vec())
+            .bind(user.id)
+            .bind(&user.stamp)
+            .bind(&user.email);
 
         // Not `fetch_optional`: SQLite commits only after the last row.
         Ok(query.fetch_all(&self.0).await?.pop())
     }
 }
 
-impl FromRow<'_, SqliteRow> for User {
-    fn from_row(row: &SqliteRow) -> sqlx::Result<Self> {
+impl FromRow<'_, AnyRow> for User {
+    fn from_row(row: &AnyRow) -> sqlx::Result<Self> {
         Ok(Self {
             id: row.try_get("id")?,
             email: row.try_get("email")?,

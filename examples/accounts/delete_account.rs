@@ -50,7 +50,7 @@ async fn delete(
     session.sign_out_everywhere().await?;
 
     // The user's rows in other tables go with this one, by `ON DELETE CASCADE`.
-    let deleted = sqlx::query("DELETE FROM users WHERE id = ? AND stamp = ?")
+    let deleted = sqlx::query("DELETE FROM users WHERE id = $1 AND stamp = $2")
         .bind(user.id)
         .bind(&user.stamp)
         .execute(&app.db.0)
@@ -75,7 +75,7 @@ fn form(user: &User) -> Page {
         form method="post" {
             (pages::username_field(user))
             (pages::current_password_field())
-            button { "Delete my account" }
+            button.danger { "Delete my account" }
         }
     };
     Page("Delete your account", body)

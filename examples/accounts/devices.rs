@@ -2,11 +2,18 @@
 
 use axum::extract::Path;
 use axum::routing::{get, post};
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 use session_tower::{Device, Session, SessionId, require_sign_in};
 
 use super::app::Routes;
 use super::pages::{Page, Reply, post_button, show, succeed};
+
+/// Only the browser knows the user's time zone.
+const LOCAL_TIMES: &str = "
+    const style = { dateStyle: 'medium', timeStyle: 'short' };
+    for (const time of document.querySelectorAll('time')) {
+        time.textContent = new Date(time.dateTime).toLocaleString([], style);
+    }";
 
 pub fn routes() -> Routes {
     Routes::new()
@@ -18,26 +25,35 @@ pub fn routes() -> Routes {
 async fn home(session: Session) -> Reply {
     let devices = session.devices().await?;
     let body = html! {
-        a href="/team" { "Teams and invitations" } " · "
-        a href="/email" { "Change your address" } " · "
-        a href="/password" { "Change your password" } " · "
-        a href="/delete" { "Delete your account" }
+        ul {
+            li { a href="/team" { "Teams and invitations" } }
+            li { a href="/email" { "Change your address" } }
+            li { a href="/password" { "Change your password" } }
+            li { a href="/delete" { "Delete your account" } }
+        }
 
         h2 { "Your devices" }
         ul { @for device in &devices { li { (describe(device)) } } }
+        script { (PreEscaped(LOCAL_TIMES)) }
         (post_button("/sign-out", "Sign out"))
     };
     show(&session, Page("Your account", body)).await
 }
 
 fn describe(device: &Device) -> Markup {
+    let since = device.created_at.to_string();
+    let (day, _) = since.split_once('T').unwrap_or_default();
+
     html! {
-        (device.labels.get("device").map_or("A browser", String::as_str))
-        ", since " time { (device.created_at) }
-        @if device.is_unused { ", never used" }
-        @if device.current {
-            " (this one)"
-        } @else {
+        div {
+            (device.labels.get("device").map_or("A browser", String::as_str))
+            @if device.current { " (this one)" }
+            small {
+                "Since " time datetime=(since) { (day) }
+                @if device.is_unused { ", never used" }
+            }
+        }
+        @if !device.current {
             (post_button(&format!("/devices/{}", device.id), "Sign this device out"))
         }
     }

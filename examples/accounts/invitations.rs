@@ -13,19 +13,6 @@ use super::mail::{Address, is_deliverable};
 use super::pages::{self, Page, Reply, post_button, refuse, show, succeed, too_many};
 use super::sign_up::{DAY, welcome_link};
 
-/// An invitation names an address. A membership names a user, whose address can change.
-pub const TABLES: &str = "
-    CREATE TABLE IF NOT EXISTS invitations (
-        id INTEGER PRIMARY KEY AUTOINCREMENT,
-        host INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
-        email TEXT NOT NULL,
-        expires_at INTEGER NOT NULL DEFAULT (unixepoch('now', '+7 days')),
-        UNIQUE (email, host));
-    CREATE TABLE IF NOT EXISTS members (
-        host INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
-        member INTEGER NOT NULL REFERENCES users ON DELETE CASCADE,
-        UNIQUE (host, member))";
-
 const MAILS: Limit = Limit::mails("invitation");
 
 pub fn routes() -> Routes {
@@ -43,7 +30,10 @@ async fn invite(
     app: Shared,
     Form(Address { email }): Form<Address>,
 ) -> Reply {
-    if !is_deliverable(&email) || email == host.email {
+    if !is_deliverable(&email) {
+        return refuse(&session, pages::BAD_ADDRESS, form(&email)).await;
+    }
+    if email == host.email {
         let reason = "Enter somebody else's email address.";
         return refuse(&session, reason, form(&email)).await;
     }
@@ -52,7 +42,7 @@ async fn invite(
     }
 
     let upsert = sqlx::query(
-        "INSERT INTO invitations (host, email) VALUES (?, ?)
+        "INSERT INTO invitations (host, email) VALUES ($1, $2)
          ON CONFLICT (email, host) DO UPDATE SET expires_at = excluded.expires_at",
     );
     upsert.bind(host.id).bind(&email).execute(&app.db.0).await?;
@@ -90,8 +80,8 @@ async fn accept(
 ) -> Reply {
     let mut transaction = app.db.0.begin().await?;
     let host: Option<i64> = sqlx::query_scalar(
-        "DELETE FROM invitations WHERE id = ? AND email = ? AND expires_at > unixepoch()
-         AND host IN (SELECT id FROM users WHERE NOT banned AND id != ?) RETURNING host",
+        "DELETE FROM invitations WHERE id = $1 AND email = $2 AND expires_at > unixepoch()
+         AND host IN (SELECT id FROM users WHERE NOT banned AND id != $3) RETURNING host",
     )
     .bind(id)
     .bind(&user.email)
@@ -105,7 +95,7 @@ async fn accept(
         return refuse(&session, reason, Page("Join a team", link)).await;
     };
 
-    sqlx::query("INSERT OR IGNORE INTO members (host, member) VALUES (?, ?)")
+    sqlx::query("INSERT INTO members (host, member) VALUES ($1, $2) ON CONFLICT DO NOTHING")
         .bind(host)
         .bind(user.id)
         .execute(&mut *transaction)
@@ -120,7 +110,7 @@ async fn withdraw(
     app: Shared,
     Path(id): Path<i64>,
 ) -> Reply {
-    let delete = sqlx::query("DELETE FROM invitations WHERE id = ? AND host = ?");
+    let delete = sqlx::query("DELETE FROM invitations WHERE id = $1 AND host = $2");
     delete.bind(id).bind(host.id).execute(&app.db.0).await?;
     succeed(&session, "Withdrawn.", "/team").await
 }
@@ -163,26 +153,31 @@ async fn page(session: Session, Current(user): Current<User>, app: Shared) -> Re
         }
 
         h2 { "Your team" }
-        @for (id, member) in list(&app.db, MEMBERS, &user).await? {
-            p { (member) }
-            (post_button(&format!("/team/members/{id}/remove"), "Remove"))
-        }
-        @for (id, guest) in list(&app.db, SENT, &user).await? {
-            p { (guest) " (invited)" }
-            (post_button(&format!("/team/{id}/withdraw"), "Withdraw"))
+        ul {
+            @for (id, member) in list(&app.db, MEMBERS, &user).await? {
+                li { (member) (post_button(&format!("/team/members/{id}/remove"), "Remove")) }
+            }
+            @for (id, guest) in list(&app.db, SENT, &user).await? {
+                li {
+                    div { (guest) small { "Invited" } }
+                    (post_button(&format!("/team/{id}/withdraw"), "Withdraw"))
+                }
+            }
         }
         (invite_form)
     };
     show(&session, Page("Teams", body)).await
 }
 
-const HOSTS: &str = "SELECT id, email FROM members JOIN users ON id = host WHERE member = ?";
-const MEMBERS: &str = "SELECT id, email FROM members JOIN users ON id = member WHERE host = ?";
-const SENT: &str = "SELECT id, email FROM invitations WHERE host = ?";
+const HOSTS: &str =
+    "SELECT id, email FROM members JOIN users ON id = host WHERE member = $1 ORDER BY email";
+const MEMBERS: &str =
+    "SELECT id, email FROM members JOIN users ON id = member WHERE host = $1 ORDER BY email";
+const SENT: &str = "SELECT id, email FROM invitations WHERE host = $1 ORDER BY email";
 const RECEIVED: &str = "
     SELECT invitations.id, users.email FROM invitations JOIN users ON users.id = host
     WHERE invitations.email = (SELECT email FROM users WHERE id = $1) AND NOT banned
-    AND host != $1";
+    AND host != $1 ORDER BY users.email";
 
 /// Each row has an id, and the other person's address.
 async fn list(db: &Db, sql: &'static str, user: &User) -> sqlx::Result<Vec<(i64, String)>> {
@@ -190,7 +185,7 @@ async fn list(db: &Db, sql: &'static str, user: &User) -> sqlx::Result<Vec<(i64,
 }
 
 fn form(email: &str) -> Page {
-    let field = pages::email_field("Their address", email, "off");
+    let field = pages::email_field("Address to invite", email, "off");
     let form = html! { form #invite method="post" { (field) button { "Invite" } } };
     Page("Invite somebody", form)
 }

@@ -37,7 +37,7 @@ async fn request(
 ) -> Reply {
     let form = address_form(TITLE, &email);
     if !is_deliverable(&email) {
-        return refuse(&session, "Enter an email address.", form).await;
+        return refuse(&session, pages::BAD_ADDRESS, form).await;
     }
     if !MAILS.allows(&app.db, &session, &email).await? {
         return too_many(&session, form).await;

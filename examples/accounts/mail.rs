@@ -4,15 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lettre::message::{Mailbox, SinglePart};
+use lettre::transport::smtp::{self, extension::ClientId};
 use lettre::{AsyncSendmailTransport, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
 use serde::{Deserialize, Deserializer};
 use session_tower::{BoxError, Site};
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
-use url::Url;
+use tokio::time::{sleep, timeout};
+use url::{Host, Url};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_CONNECTIONS: usize = 4;
+const RETRY_AFTER_SECONDS: [u64; 3] = [1, 5, 25];
+/// Microsoft 365 allows no more.
+const MAX_CONNECTIONS: usize = 3;
 const MAX_QUEUED: usize = 1000;
 
 /// A form with only an address.
@@ -59,21 +62,53 @@ pub fn to_console() -> Mailer {
 
 /// Sends mail through a server, such as `smtps://user:password@smtp.example.com`.
 pub fn by_smtp(url: &str, from: Mailbox) -> Result<Mailer, BoxError> {
+    let server = parse_smtp_url(url)?;
+    let mut builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(url)?;
+
+    // Unless the URL's path has a name, lettre greets as localhost, which some relays refuse.
+    if matches!(server.path(), "" | "/")
+        && let Ok(Host::Domain(domain)) = Host::parse(from.email.domain())
+    {
+        builder = builder.hello_name(ClientId::Domain(domain));
+    }
+
+    let host = server.host_str().unwrap_or_default();
+    Ok(queued(builder.build::<Tokio1Executor>(), host, from))
+}
+
+fn parse_smtp_url(url: &str) -> Result<Url, BoxError> {
+    let (_, rest) = url
+        .split_once("://")
+        .ok_or("begin it with smtps:// or smtp://")?;
+    let (credentials, _) = rest.rsplit_once('@').unwrap_or_default();
+    if credentials.contains(['/', '?', '#']) {
+        return Err("in the user and the password, write / as %2F, ? as %3F and # as %23".into());
+    }
+
     let server = Url::parse(url)?;
+    let advice = match server.port() {
+        Some(465 | 2465) => "use smtps://",
+        _ => "use smtp:// with ?tls=required",
+    };
+    if let ("smtps", Some(25 | 587)) | ("smtp", Some(465)) = (server.scheme(), server.port()) {
+        tracing::warn!(
+            host = server.host_str(),
+            "mail will probably fail on this port: {advice}"
+        );
+    }
+
     let requires_tls = server.scheme() == "smtps" || server.query() == Some("tls=required");
     let is_loopback = matches!(server.host_str(), Some("localhost" | "127.0.0.1"));
     if server.password().is_some() && !requires_tls && !is_loopback {
-        return Err("a password needs smtps:// or ?tls=required".into());
+        return Err(format!("a password needs TLS: {advice}").into());
     }
-
-    let builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(url)?;
-    Ok(queued(builder.build::<Tokio1Executor>(), from))
+    Ok(server)
 }
 
 /// Hands mail to a program such as `/usr/sbin/sendmail`.
 pub fn by_sendmail(program: &str, from: Mailbox) -> Mailer {
     let transport = AsyncSendmailTransport::<Tokio1Executor>::new_with_command(program);
-    queued(transport, from)
+    queued(transport, program, from)
 }
 
 /// For `https://example.com`, this is `example.com <noreply@example.com>`.
@@ -86,12 +121,13 @@ pub fn default_sender(site: &Site) -> Result<Mailbox, BoxError> {
     Ok(Mailbox::new(Some(domain.to_owned()), address))
 }
 
-fn queued<T>(transport: T, from: Mailbox) -> Mailer
+fn queued<T>(transport: T, via: &str, from: Mailbox) -> Mailer
 where
     T: AsyncTransport<Error: Into<BoxError>> + Send + Sync + 'static,
 {
     let outbox = Arc::new(Outbox {
         transport,
+        via: via.to_owned(),
         from,
         queue: Semaphore::new(MAX_QUEUED),
         connections: Semaphore::new(MAX_CONNECTIONS),
@@ -104,7 +140,13 @@ where
                 // A spam filter may quote the link, or a part of it, so hide its token.
                 let long = mail.text.split(['/', '?', '\n']).filter(|s| s.len() > 40);
                 let cause = long.fold(error.to_string(), |cause, part| cause.replace(part, "…"));
-                tracing::error!(to = mail.to, mail.subject, cause, "a mail was not sent");
+                tracing::error!(
+                    to = mail.to,
+                    mail.subject,
+                    outbox.via,
+                    cause,
+                    "a mail was not sent"
+                );
             }
         });
     })
@@ -113,6 +155,8 @@ where
 /// Its limits keep a mail server that hangs from using up the site's memory and sockets.
 struct Outbox<T> {
     transport: T,
+    /// The server or the program, for the log.
+    via: String,
     from: Mailbox,
     queue: Semaphore,
     connections: Semaphore,
@@ -123,14 +167,34 @@ impl<T: AsyncTransport<Error: Into<BoxError>> + Sync> Outbox<T> {
         let _queued = self.queue.try_acquire().or(Err("the queue is full"))?;
         let _connection = self.connections.acquire().await?;
 
+        // lettre's own id ends in `@localhost`, which spam filters count against a mail.
+        let domain = self.from.email.domain();
+        let id = format!("<{:032x}@{domain}>", rand::random::<u128>());
         let message = Message::builder()
             .from(self.from.clone())
             .to(mail.to.parse()?)
             .subject(mail.subject)
-            .message_id(None)
+            .message_id(Some(id))
             .singlepart(SinglePart::plain(mail.text.clone()))?;
 
+        // Keep the permit meanwhile, or the whole queue would run into the same refusal.
+        for seconds in RETRY_AFTER_SECONDS {
+            match self.deliver(message.clone()).await {
+                Err(error) if is_busy(&error) => sleep(Duration::from_secs(seconds)).await,
+                result => return result,
+            }
+        }
+        self.deliver(message).await
+    }
+
+    async fn deliver(&self, message: Message) -> Result<(), BoxError> {
         let sent = timeout(TIMEOUT, self.transport.send(message)).await;
         sent.or(Err("timed out"))?.map(drop).map_err(Into::into)
     }
+}
+
+/// Recognises "too many connections": your other servers count towards that limit, too.
+fn is_busy(error: &BoxError) -> bool {
+    let status = error.downcast_ref().and_then(smtp::Error::status);
+    matches!(status.map(u16::from), Some(421 | 432))
 }

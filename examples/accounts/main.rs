@@ -1,7 +1,8 @@
 //! The accounts of an ordinary application, with one file for each task. `docs/accounts.md`
 //! explains it, and lists its settings.
 //!
-//! `cargo run --bin accounts`. It prints its mail, and keeps its data in two SQLite files.
+//! `cargo run --bin accounts`. It prints its mail, and keeps its data in two SQLite files,
+//! or in the PostgreSQL database at `ACCOUNTS_DATABASE_URL`.
 
 // What the tasks share.
 pub mod app;
@@ -9,6 +10,7 @@ pub mod attempts;
 pub mod db;
 pub mod guards;
 pub mod mail;
+pub mod migrations;
 pub mod pages;
 pub mod passwords;
 
@@ -31,9 +33,14 @@ use std::{env, fs};
 use axum::Router;
 use axum::middleware::{from_fn, map_response};
 use axum::routing::get;
-use session_tower::{BoxError, SessionLayer, Sessions, Site, Timeouts, TokenFormat, healthz};
+use session_tower::{
+    BoxError, SessionLayer, Sessions, SessionsBuilder, Site, Timeouts, TokenFormat, healthz,
+};
+use store_postgres::PostgresStore;
+use store_sqlite::SqliteStore;
 
 use self::app::App;
+use self::db::Db;
 
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
@@ -41,20 +48,20 @@ async fn main() -> Result<(), BoxError> {
 
     let common_passwords = setting("COMMON_PASSWORDS")?.map(fs::read_to_string);
     let site = Site::from_env()?;
+    let (sessions, db) = open_databases().await?;
     let app = App {
         mailer: mailer(&site)?,
         site,
         proxies: setting("PROXIES")?.map_or(Ok(0), |number| number.parse())?,
         policy: passwords::Policy::new(&common_passwords.transpose()?.unwrap_or_default()),
-        db: db::Db::open("accounts.db").await?,
+        db,
     };
 
     let cookie_key = match setting("COOKIE_KEY")? {
         Some(_) => TokenFormat::from_env("COOKIE_KEY")?,
         None => TokenFormat::default(),
     };
-    let store = store_sqlite::SqliteStore::open("accounts-sessions.db").await?;
-    let sessions = Sessions::builder(store)
+    let sessions = sessions
         .users(app.db.clone())
         .token_format(cookie_key)
         // A visitor's session holds only flash messages, so its cookie need not last.
@@ -68,6 +75,17 @@ async fn main() -> Result<(), BoxError> {
     // The rate limits need the client's address.
     let service = router(sessions, app).into_make_service_with_connect_info::<SocketAddr>();
     Ok(axum::serve(listener, service).await?)
+}
+
+async fn open_databases() -> Result<(SessionsBuilder, Db), BoxError> {
+    // Not `DATABASE_URL`, which may name the database of another application.
+    if let Ok(url) = env::var("ACCOUNTS_DATABASE_URL") {
+        let store = PostgresStore::open(url.as_str()).await?;
+        Ok((Sessions::builder(store), Db::postgres(&url).await?))
+    } else {
+        let store = SqliteStore::open("accounts-sessions.db").await?;
+        Ok((Sessions::builder(store), Db::sqlite("accounts.db").await?))
+    }
 }
 
 fn mailer(site: &Site) -> Result<mail::Mailer, BoxError> {

@@ -10,15 +10,7 @@ use super::db::User;
 use super::guards::SUBMIT_ONCE;
 use super::passwords::MIN_LENGTH;
 
-const STYLE: &str = "
-    body { font: 1rem/1.5 system-ui; max-width: 28rem; margin: 3rem auto; padding: 0 1rem }
-    label, form { display: block; margin: 1rem 0 }
-    input, button { font: inherit; padding: .4rem .7rem }
-    input:not([type=checkbox]) { width: 100%; box-sizing: border-box }
-    input[readonly] { border: 0; padding-left: 0 }
-    [role=alert] { padding: .6rem 1rem; background: #e8eef8 }
-    p.success { background: #dcf3e0 }
-    p.error { background: #fbe0e0 }";
+pub const BAD_ADDRESS: &str = "Check your spelling: we cannot use this email address.";
 
 pub type Reply = Result<Response, Error>;
 
@@ -29,7 +21,7 @@ pub struct Page(pub &'static str, pub Markup);
 pub async fn show(session: &SessionHandle, page: Page) -> Reply {
     let header = html! {
         @if let Some(user) = session.user::<User>().await? {
-            p { "You are signed in as " (user.email) "." }
+            p { small { "You are signed in as " (user.email) "." } }
         }
         @for message in session.flash_messages().await? {
             p role="alert" class=(message.level) { (message.text) }
@@ -90,7 +82,7 @@ pub fn layout(header: &Markup, Page(title, body): Page) -> Markup {
         html lang="en" {
             meta name="viewport" content="width=device-width";
             title { (title) " · Accounts" }
-            style { (PreEscaped(STYLE)) }
+            style { (PreEscaped(include_str!("style.css"))) }
             script { (PreEscaped(SUBMIT_ONCE)) }
             nav { a href="/" { "Your account" } }
             main { (header) h1 { (title) } (body) }

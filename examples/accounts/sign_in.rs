@@ -50,7 +50,7 @@ async fn sign_in(
     let email = &login.email;
     let limit = Limit::WRONG_PASSWORDS;
     if !is_address(email) {
-        return refuse(&session, "Enter an email address.", form(&login, &query)).await;
+        return refuse(&session, pages::BAD_ADDRESS, form(&login, &query)).await;
     }
     if !limit.allows(&app.db, &session, email).await? {
         return too_many(&session, form(&login, &query)).await;
@@ -77,7 +77,7 @@ async fn upgrade_hash(db: &Db, user: &User, password: String) -> Result<(), BoxE
         && password_auth::is_hash_obsolete(hash)?
     {
         // The condition keeps it from undoing a reset.
-        sqlx::query("UPDATE users SET password_hash = ? WHERE id = ? AND stamp = ?")
+        sqlx::query("UPDATE users SET password_hash = $1 WHERE id = $2 AND stamp = $3")
             .bind(passwords::hash(password).await?)
             .bind(user.id)
             .bind(&user.stamp)
@@ -101,9 +101,11 @@ fn form(login: &Login, query: &SignInQuery) -> Page {
             button { "Sign in" }
         }
         // Each way in passes the query on, through its mail, and so ends on `return_to`.
-        a href={ "/sign-up" (query) } { "Sign up" } " · "
-        a href={ "/forgot" (query) } { "Forgot your password?" } " · "
-        a href={ "/magic" (query) } { "Sign in by mail" }
+        p.links {
+            a href={ "/sign-up" (query) } { "Sign up" }
+            a href={ "/forgot" (query) } { "Forgot your password?" }
+            a href={ "/magic" (query) } { "Sign in by mail" }
+        }
     };
     Page("Sign in", body)
 }

@@ -7,10 +7,11 @@ use axum::extract::Path;
 use axum::routing::get;
 use maud::html;
 use session_tower::{BoxError, LinkPurpose, Problem, Session, Sessions, SignInQuery};
+use sqlx::AssertSqlSafe;
 
 use super::app::{App, NOT_YOU, Routes, Shared, in_background};
 use super::attempts::Limit;
-use super::db::User;
+use super::db::{USER_COLUMNS, User};
 use super::mail::{Address, is_deliverable};
 use super::pages::{self, Page, Reply, address_form, refuse, show, succeed, too_many};
 use super::passwords::{self, NewPassword};
@@ -38,7 +39,7 @@ async fn request(
 ) -> Reply {
     let form = address_form(TITLE, &email);
     if !is_deliverable(&email) {
-        return refuse(&session, "Enter an email address.", form).await;
+        return refuse(&session, pages::BAD_ADDRESS, form).await;
     }
     if !MAILS.allows(&app.db, &session, &email).await? {
         return too_many(&session, form).await;
@@ -67,17 +68,18 @@ pub async fn welcome_link(
     email: &str,
 ) -> Result<Option<String>, BoxError> {
     // Forget the addresses whose links have expired unused.
-    sqlx::query("DELETE FROM users WHERE password_hash IS NULL AND welcomed_at < unixepoch() - ?")
-        .bind(DAY.as_secs_f64())
+    sqlx::query("DELETE FROM users WHERE password_hash IS NULL AND welcomed_at < unixepoch() - $1")
+        .bind(DAY.as_secs().cast_signed())
         .execute(&app.db.0)
         .await?;
 
     // A link belongs to a user, so it needs a row. Without a password, nobody can sign in to it.
-    let upsert = sqlx::query_as(
-        "INSERT INTO users (email) VALUES (?)
-         ON CONFLICT (email) DO UPDATE SET welcomed_at = unixepoch() WHERE password_hash IS NULL
-         RETURNING *",
+    let sql = format!(
+        "INSERT INTO users (email) VALUES ($1)
+         ON CONFLICT (email) DO UPDATE SET welcomed_at = unixepoch()
+         WHERE users.password_hash IS NULL RETURNING {USER_COLUMNS}"
     );
+    let upsert = sqlx::query_as(AssertSqlSafe(sql));
     let Some(user) = upsert.bind(email).fetch_all(&app.db.0).await?.pop() else {
         return Ok(None);
     };

@@ -151,7 +151,7 @@ async fn no_form_mails_an_address_with_an_evident_typo() {
             let reply = alice
                 .post(path, &[("email", email), ("current", PASSWORD)])
                 .await;
-            assert_says(reply.clone(), "email address.");
+            assert_says(reply.clone(), "Check your spelling");
             assert_says(reply, &format!("value=\"{email}\""));
         }
     }

@@ -4,17 +4,19 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use session_tower::testing::{Reply, TestApp, TestClient};
-use session_tower::{Event, EventKind, Sessions};
+use session_tower::{Event, EventKind, Sessions, Site};
+use sqlx::{AssertSqlSafe, Connection, PgConnection};
 use store_memory::MemoryStore;
-use tempfile::NamedTempFile;
+use tempfile::{NamedTempFile, TempDir};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use url::Url;
 
-use crate::accounts::app::App;
-use crate::accounts::db::Db;
-use crate::accounts::mail::Mail;
-use crate::accounts::passwords::Policy;
-use crate::accounts::router;
+use super::accounts::app::App;
+use super::accounts::db::Db;
+use super::accounts::mail::Mail;
+use super::accounts::passwords::Policy;
+use super::accounts::router;
 
 pub const ALICE: &str = "alice@example.com";
 pub const BOB: &str = "bob@example.com";
@@ -41,23 +43,44 @@ pub fn logged(email: &str, text: &str) -> usize {
     lines.filter(|line| line.contains(text)).count()
 }
 
+pub fn site() -> Site {
+    Site::new("https://app.test").unwrap()
+}
+
+async fn empty_database(folder: &TempDir) -> Db {
+    let Ok(url) = std::env::var("ACCOUNTS_TEST_DATABASE_URL") else {
+        let file = folder.path().join("accounts.db");
+        return Db::sqlite(file.to_str().unwrap()).await.unwrap();
+    };
+
+    let schema = format!("test_{:x}", rand::random::<u64>());
+    let create = sqlx::raw_sql(AssertSqlSafe(format!("CREATE SCHEMA {schema}")));
+    let mut connection = PgConnection::connect(&url).await.unwrap();
+    create.execute(&mut connection).await.unwrap();
+
+    let mut url = Url::parse(&url).unwrap();
+    url.query_pairs_mut()
+        .append_pair("options[search_path]", &schema);
+    Db::postgres(url.as_str()).await.unwrap()
+}
+
 pub struct Accounts {
     pub app: TestApp,
     pub db: Db,
     pub inbox: UnboundedReceiver<Mail>,
     pub link_spent: Arc<Notify>,
-    _folder: tempfile::TempDir,
+    _folder: TempDir,
 }
 
 impl Accounts {
     /// Returns the application, and the browser in which Alice has just signed up.
     pub async fn start() -> (Self, TestClient) {
         LazyLock::force(&LOG);
-        let (_folder, file, _) = crate::database().await;
-        let db = Db::open(&file).await.unwrap();
+        let folder = TempDir::new().unwrap();
+        let db = empty_database(&folder).await;
         let (outbox, inbox) = unbounded_channel();
         let app = App {
-            site: crate::site(),
+            site: site(),
             proxies: 1,
             mailer: Box::new(move |mail| outbox.send(mail).unwrap()),
             policy: Policy::new("12345678\r\niloveyouforever\r\n"),
@@ -80,7 +103,7 @@ impl Accounts {
             db,
             inbox,
             link_spent,
-            _folder,
+            _folder: folder,
         };
         let alice = site.sign_up(ALICE).await;
         (site, alice)

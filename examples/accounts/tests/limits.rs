@@ -1,8 +1,8 @@
 //! Rate limits stop guessing, and nobody else.
 
 use axum::body::Body;
+use axum::http::{Request, StatusCode};
 use futures_util::future::join_all;
-use http::{Request, StatusCode};
 
 use super::fixture::*;
 

@@ -129,7 +129,7 @@ async fn a_ban_ends_the_hosts_invitations() {
     let bob = site.sign_up(BOB).await;
     site.invite(&alice, BOB).await;
 
-    site.execute("UPDATE users SET banned = 1 WHERE id = 1")
+    site.execute("UPDATE users SET banned = TRUE WHERE id = 1")
         .await;
     assert!(!bob.visit("/team").await.text().contains("Join"));
     assert_says(bob.post("/team/1/accept", &()).await, "withdrawn");

@@ -161,7 +161,7 @@ async fn a_hash_of_another_kind_is_logged_as_such_and_a_reset_replaces_it() {
         "pbkdf2_sha256$870000$c2FsdA$aGFzaA==",
         "$pbkdf2-sha256$i=1000$c29tZXNhbHQ$iekCn0Y3spW+sCcFanM2xBT63UP2sghkUoHLIUpWRS8",
     ] {
-        let update = sqlx::query("UPDATE users SET password_hash = ?").bind(hash);
+        let update = sqlx::query("UPDATE users SET password_hash = $1").bind(hash);
         update.execute(&site.db.0).await.unwrap();
         assert_says(
             site.sign_in(ERIN, PASSWORD).await,

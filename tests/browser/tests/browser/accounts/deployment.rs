@@ -53,7 +53,7 @@ impl Deployment {
 
         let folder = TempDir::new().unwrap();
         let file = folder.path().join("accounts.db");
-        let db = Db::open(file.to_str().unwrap()).await.unwrap();
+        let db = Db::sqlite(file.to_str().unwrap()).await.unwrap();
         let sessions = Sessions::builder(MemoryStore::new()).users(db.clone());
         let (outbox, inbox) = mpsc::unbounded_channel();
         let app = App {

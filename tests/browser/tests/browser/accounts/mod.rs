@@ -92,7 +92,7 @@ async fn a_typo_and_a_dead_link_do_not_lose_the_requested_page() {
     tab.submit("[href^='/sign-up']").await;
     tab.fill("[name=email]", "alice@a").await;
     tab.submit("button").await;
-    tab.says("Enter an email address.").await;
+    tab.says("Check your spelling").await;
     tab.shows("(document.forms[0].email.value = '') === ''")
         .await;
     tab.fill("[name=email]", ALICE).await;
@@ -174,7 +174,7 @@ async fn sign_a_phone_in_by_mail_and_out(live: &mut Deployment, laptop: &Tab, ph
 
     laptop.reload().await;
     laptop
-        .shows("Date.parse(document.querySelector('time')?.innerText) > 0")
+        .shows(r"/ \d+[:.]\d\d/.test(document.querySelector('time')?.innerText)")
         .await;
     laptop.picture("accounts-devices.png").await;
     live.double_click(laptop, "li button").await;

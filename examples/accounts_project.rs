@@ -1,0 +1,288 @@
+//! `accounts` as its users have it: a copy outside the workspace, and processes on a database.
+//!
+//! These are not in `tests.rs`, which each release records, because they need this package.
+
+#![cfg(unix)]
+
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+use std::{env, fs};
+
+use futures_util::future::join_all;
+use reqwest::redirect::Policy;
+use reqwest::{Client, Response};
+use sqlx::{PgPool, SqlitePool};
+use tempfile::TempDir;
+use test_servers::{PostgresServer, free_port};
+use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+use tokio::time::timeout;
+
+const SITE: &str = "https://app.test";
+const ALICE: &str = "alice@example.com";
+const BOB: &str = "bob@example.com";
+const PASSWORDS: [&str; 2] = ["down the rabbit hole", "through the looking-glass"];
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+#[tokio::test]
+async fn a_copy_of_the_folder_needs_only_the_address_of_our_crates() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let folder = TempDir::new().unwrap();
+    let copy = folder.path().join("my-site");
+    let example = root.join("examples/accounts");
+    run(Command::new("cp").arg("-r").args([&example, &copy])).await;
+
+    // Paths, because git would miss what is not yet committed.
+    let manifest = fs::read_to_string(copy.join("Cargo.toml")).unwrap();
+    let manifest: String = manifest
+        .lines()
+        .map(|line| with_path(line, root) + "\n")
+        .collect();
+    fs::write(copy.join("Cargo.toml"), manifest).unwrap();
+
+    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("accounts");
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo
+        .current_dir(&copy)
+        .env_remove("RUSTC_WORKSPACE_WRAPPER")
+        .env("CARGO_PROFILE_DEV_DEBUG", "false")
+        .env("CARGO_TARGET_DIR", target);
+
+    if env::var("SESSION_TEST_TIER").as_deref() == Ok("release") {
+        run(cargo.arg("test")).await;
+    } else {
+        // `tests.rs` runs the same tests, so save the minutes that machine code and C would take.
+        fs::copy(root.join("Cargo.lock"), copy.join("Cargo.lock")).unwrap();
+        let stand_in = root.join("xtask/no-cc");
+        cargo.env("CC", &stand_in).env("AR", &stand_in);
+        run(cargo.args(["check", "--bins", "--tests"])).await;
+    }
+}
+
+/// If this line of a manifest has one of our crates, points it to the checkout.
+fn with_path(line: &str, root: &Path) -> String {
+    match line.split_once(r#" = { git = ""#) {
+        Some((name, rest)) => {
+            let (_address, rest) = rest.split_once('"').unwrap();
+            format!("{name} = {{ path = {:?}{rest}", root.join(name))
+        }
+        None => line.to_owned(),
+    }
+}
+
+async fn run(command: &mut Command) {
+    let output = command.output().await.unwrap();
+    let text = [output.stdout, output.stderr].concat();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&text)
+    );
+}
+
+#[tokio::test]
+async fn files_from_before_the_migrations_open_and_database_url_is_ignored() {
+    let folder = TempDir::new().unwrap();
+    let start = || Server::start(&folder, "DATABASE_URL", "not ours");
+
+    let mut server = start().await;
+    let welcome = server.ask_for_link("/sign-up", ALICE, "/welcome/").await;
+    let alice = cookie(&server.choose(&welcome, PASSWORDS[0]).await);
+    let reset = server.ask_for_link("/forgot", ALICE, "/reset/").await;
+    server.process.kill().await.unwrap();
+
+    let file = format!("sqlite:{}/accounts.db", folder.path().display());
+    let pool = SqlitePool::connect(&file).await.unwrap();
+    let forget = sqlx::query("DROP TABLE _sqlx_migrations");
+    forget.execute(&pool).await.unwrap();
+    assert!(folder.path().join("accounts-sessions.db").exists());
+
+    let server = start().await;
+    assert_eq!(server.get("/", &alice).await.status(), 200);
+    assert_eq!(server.choose(&reset, PASSWORDS[1]).await.status(), 303);
+}
+
+#[tokio::test]
+async fn two_servers_that_start_together_on_an_empty_postgresql_act_as_one() {
+    let postgres = PostgresServer::start(&["fsync=off"]);
+    let url = postgres.url();
+    let folder = TempDir::new().unwrap();
+    let start = || Server::start(&folder, "ACCOUNTS_DATABASE_URL", &url);
+    let (mut one, mut other) = tokio::join!(start(), start());
+    let pool = PgPool::connect(&url).await.unwrap();
+
+    in_turn(&mut one, &mut other).await;
+    let clear = sqlx::query("TRUNCATE users, attempts CASCADE");
+    clear.execute(&pool).await.unwrap();
+
+    let mut servers = [one, other];
+    at_once(&mut servers, &pool).await;
+    fifty_guesses(&servers).await;
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+}
+
+async fn in_turn(one: &mut Server, other: &mut Server) {
+    let welcome = one.ask_for_link("/sign-up", ALICE, "/welcome/").await;
+    let alice = cookie(&other.choose(&welcome, PASSWORDS[0]).await);
+
+    one.post("/team", &alice, &[("email", BOB)]).await;
+    let welcome = one.link("/welcome/").await;
+    let bob = cookie(&other.choose(&welcome, PASSWORDS[0]).await);
+    one.post("/team/1/accept", &bob, &[]).await;
+    let team = other.get("/team", &bob).await.text().await.unwrap();
+    assert!(team.contains(&format!("in the team of {ALICE}")), "{team}");
+
+    let reset = one.ask_for_link("/forgot", ALICE, "/reset/").await;
+    other.choose(&reset, PASSWORDS[1]).await;
+    assert_eq!(one.get("/", &alice).await.status(), 401);
+    assert_eq!(other.get("/", &bob).await.status(), 200);
+    assert_eq!(one.sign_in(PASSWORDS[1]).await.status(), 303);
+}
+
+async fn at_once(servers: &mut [Server; 2], pool: &PgPool) {
+    let ids = async |sql: &'static str| -> Vec<i64> {
+        sqlx::query_scalar(sql).fetch_all(pool).await.unwrap()
+    };
+
+    let sign_ups = servers
+        .iter_mut()
+        .map(|server| server.ask_for_link("/sign-up", ALICE, "/welcome/"));
+    let links = join_all(sign_ups).await;
+    choose_on_both(servers, &links[0]).await;
+    assert_eq!(ids("SELECT id FROM users").await.len(), 1);
+
+    let reset = servers[0].ask_for_link("/forgot", ALICE, "/reset/").await;
+    let alice = choose_on_both(servers, &reset).await;
+
+    let invited = post_to_both(servers, "/team", &alice, &[("email", BOB)]).await;
+    assert_eq!(invited, [303, 303]);
+    let invitations = ids("SELECT id FROM invitations").await;
+    assert_eq!(invitations.len(), 1);
+
+    let links = join_all(servers.iter_mut().map(|server| server.link("/welcome/"))).await;
+    let bob = cookie(&servers[1].choose(&links[0], PASSWORDS[0]).await);
+    let accept = format!("/team/{}/accept", invitations[0]);
+    assert_eq!(post_to_both(servers, &accept, &bob, &[]).await, [303, 422]);
+    assert_eq!(ids("SELECT member FROM members").await.len(), 1);
+}
+
+/// Gives each server another password for Alice, and signs her in with the only one that counts.
+async fn choose_on_both(servers: &[Server; 2], link: &str) -> String {
+    let choices = [0, 1].map(|index| servers[index].choose(link, PASSWORDS[index]));
+    let replies = join_all(choices).await;
+    assert_eq!(sorted_statuses(&replies), [303, 403]);
+
+    let winner = usize::from(replies[1].status() == 303);
+    let refused = servers[0].sign_in(PASSWORDS[1 - winner]).await;
+    assert_eq!(refused.status(), 422);
+    cookie(&servers[1].sign_in(PASSWORDS[winner]).await)
+}
+
+async fn post_to_both(
+    servers: &[Server; 2],
+    path: &str,
+    cookie: &str,
+    form: &[(&str, &str)],
+) -> Vec<u16> {
+    let posts = servers.iter().map(|server| server.post(path, cookie, form));
+    sorted_statuses(&join_all(posts).await)
+}
+
+async fn fifty_guesses(servers: &[Server; 2]) {
+    let guesses = |count| (0..count).map(|index: usize| servers[index % 2].sign_in("a guess"));
+    let mut replies = join_all(guesses(50)).await;
+
+    // Simultaneous guesses can refuse each other, so use up what they have left of the limit.
+    for guess in guesses(10) {
+        replies.push(guess.await);
+    }
+    assert_eq!(
+        sorted_statuses(&replies),
+        [vec![422; 10], vec![429; 50]].concat()
+    );
+}
+
+fn sorted_statuses(replies: &[Response]) -> Vec<u16> {
+    let mut statuses = Vec::from_iter(replies.iter().map(|reply| reply.status().as_u16()));
+    statuses.sort();
+    statuses
+}
+
+fn cookie(reply: &Response) -> String {
+    assert_eq!(reply.status(), 303);
+    let header = reply.headers()["set-cookie"].to_str().unwrap();
+    header.split(';').next().unwrap().to_owned()
+}
+
+/// A process of `accounts`, which prints its mail.
+struct Server {
+    process: Child,
+    console: Lines<BufReader<ChildStdout>>,
+    address: String,
+    client: Client,
+}
+
+impl Server {
+    async fn start(folder: &TempDir, variable: &str, value: &str) -> Self {
+        let address = format!("127.0.0.1:{}", free_port());
+        let mut process = Command::new(env!("CARGO_BIN_EXE_accounts"))
+            .current_dir(folder)
+            .env_clear()
+            .envs([("SITE_URL", SITE), ("LISTEN", &address), (variable, value)])
+            .stdout(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+
+        let client = Client::builder().no_proxy().redirect(Policy::none());
+        let mut server = Self {
+            console: BufReader::new(process.stdout.take().unwrap()).lines(),
+            process,
+            address,
+            client: client.timeout(TIMEOUT).build().unwrap(),
+        };
+
+        // It prints the site's address once it listens.
+        server.link("/").await;
+        server
+    }
+
+    /// Returns the next printed path that begins with `prefix`.
+    async fn link(&mut self, prefix: &str) -> String {
+        loop {
+            let line = timeout(TIMEOUT, self.console.next_line()).await;
+            let line = line.expect(prefix).unwrap().expect("the server runs");
+            match line.strip_prefix(SITE) {
+                Some(path) if path.starts_with(prefix) => return path.to_owned(),
+                _ => println!("{line}"),
+            }
+        }
+    }
+
+    async fn ask_for_link(&mut self, path: &str, email: &str, prefix: &str) -> String {
+        assert_eq!(self.post(path, "", &[("email", email)]).await.status(), 303);
+        self.link(prefix).await
+    }
+
+    async fn choose(&self, link: &str, password: &str) -> Response {
+        let form = [("password", password), ("again", password)];
+        self.post(link, "", &form).await
+    }
+
+    async fn sign_in(&self, password: &str) -> Response {
+        let form = [("email", ALICE), ("password", password)];
+        self.post("/sign-in", "", &form).await
+    }
+
+    async fn get(&self, path: &str, cookie: &str) -> Response {
+        let request = self.client.get(format!("http://{}{path}", self.address));
+        request.header("cookie", cookie).send().await.unwrap()
+    }
+
+    async fn post(&self, path: &str, cookie: &str, form: &[(&str, &str)]) -> Response {
+        let request = self.client.post(format!("http://{}{path}", self.address));
+        let request = request.header("origin", SITE).header("cookie", cookie);
+        request.form(form).send().await.unwrap()
+    }
+}
