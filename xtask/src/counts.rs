@@ -11,6 +11,7 @@ pub(crate) struct Counts {
     pub(crate) passed: u64,
     pub(crate) failed: u64,
     pub(crate) ignored: u64,
+    pub(crate) filtered_out: u64,
     /// The passed tests that show a known fault to be still there.
     pub(crate) open_faults: u64,
     /// The tests that failed: program and name.
@@ -113,6 +114,7 @@ impl Counts {
                 self.passed += number_before(result, "passed");
                 self.failed += number_before(result, "failed");
                 self.ignored += number_before(result, "ignored");
+                self.filtered_out += number_before(result, "filtered out");
             }
             self.depth = self.depth.saturating_sub(1);
             return Line::Notable;

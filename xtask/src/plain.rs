@@ -90,6 +90,9 @@ fn complete_report(output: &str, heading: &str, label: &str) -> Option<Report> {
     for line in lines.take_while(|line| !is_heading(line)) {
         counts.add(line);
     }
+    if counts.filtered_out > 0 {
+        return None;
+    }
     let mut report = programs::report(counts, Ok(()));
 
     // These have a step of their own.
@@ -123,9 +126,13 @@ test result: FAILED. 1 passed; 1 failed; 0 ignored;
      Running tests/http.rs (target/debug/deps/http-04)
 running 2 tests
 test a ... ok
+     Running tests/http.rs (target/debug/deps/http-06)
+running 1 test
+test a ... ok
+test result: ok. 1 passed; 0 failed; 0 ignored; 0 measured; 2 filtered out; finished in 0.01s
    Doc-tests app
 running 4 tests
-test result: ok. 4 passed; 0 failed; 0 ignored;
+test result: ok. 4 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; finished in 0.01s
 ";
 
     #[test]
@@ -136,6 +143,7 @@ test result: ok. 4 passed; 0 failed; 0 ignored;
             ("a test failed", "http-03)", None),
             ("it crashed", "http-04)", None),
             ("it did not run", "http-05)", None),
+            ("tests were filtered out", "http-06)", None),
             ("doctests", "Doc-tests app", Some((4, 0))),
         ] {
             let report = complete_report(OUTPUT, heading, "app/http");
