@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::sleep;
 
-use super::handlers::{Body, Context, Page};
+use super::handlers::{Body, Context, Log, Page};
 use super::play::Site;
 use super::trace::{Effect, Exchange, Outcome, Trace};
 use super::{Action, Visit};
@@ -22,12 +22,16 @@ const SESSION_COOKIE: &str = "__Host-id";
 /// No outage lasts as long.
 const PATIENCE: Duration = MINUTE.saturating_mul(20);
 
+/// A token's life is given in whole seconds, and has begun before its response arrives.
+const LEEWAY: Duration = SECOND.saturating_mul(5);
+
 /// The credentials of a device, which all its tabs share.
 #[derive(Default)]
 pub(super) struct Credentials {
     /// Each value with the time at which it expires.
     cookies: BTreeMap<String, (String, Duration)>,
     access_token: String,
+    access_token_expiry: Option<Duration>,
     refresh_token: String,
     lock: Arc<tokio::sync::Mutex<()>>,
 }
@@ -148,9 +152,12 @@ impl<'a> Tab<'a> {
         let visit = self.trace.visit;
         let sent = site.now();
         let body = Arc::new(Mutex::new(Body::default()));
+        let log = Arc::new(Mutex::new(Log::default()));
 
         let cookie = site.credentials(visit.device).session_cookie(sent);
-        let request = self.request(page, Arc::clone(&body));
+        let expiry = site.credentials(visit.device).access_token_expiry;
+        let request = self.request(page, Arc::clone(&body), Arc::clone(&log));
+        let has_token = request.path == "/api";
         let server = site.server(visit.server + self.trace.exchanges.len());
 
         travel(visit.way_out).await;
@@ -169,6 +176,7 @@ impl<'a> Tab<'a> {
         let exchange = Exchange {
             page,
             cookie,
+            has_expired_token: has_token && expiry.is_some_and(|expiry| expiry <= answered),
             sent,
             arrived,
             answered,
@@ -176,6 +184,7 @@ impl<'a> Tab<'a> {
             met_outage,
             outcome: outcome.clone(),
             effect: effect(&response, &json),
+            log: *log.lock(),
         };
         if !exchange.has_failed() || !self.trace.has_failed() {
             site.narrate(visit, &exchange);
@@ -194,7 +203,7 @@ impl<'a> Tab<'a> {
         Ok(outcome)
     }
 
-    fn request(&self, page: Page, body: Arc<Mutex<Body>>) -> Request {
+    fn request(&self, page: Page, body: Arc<Mutex<Body>>, log: Arc<Mutex<Log>>) -> Request {
         let device = self.trace.visit.device;
         let credentials = self.site.credentials(device);
         let refresh_token = credentials.refresh_token.clone();
@@ -211,6 +220,8 @@ impl<'a> Tab<'a> {
         let context = Context {
             device,
             database: self.site.world.database.clone(),
+            clock: self.site.world.clock.clone(),
+            log,
             has_users: self.site.world.setup.has(Feature::Users),
             entry: self.trace.entry.clone(),
             refresh_token,
@@ -230,10 +241,7 @@ impl<'a> Tab<'a> {
         };
         Request {
             path,
-            is_get: matches!(
-                page,
-                Page::Of(Action::Read | Action::Poll | Action::ListDevices)
-            ),
+            is_get: matches!(page, Page::Of(action) if action.reads()),
             headers: [device.user_agent()].into_iter().chain(header).collect(),
             handler,
             ..Request::default()
@@ -274,7 +282,9 @@ impl Credentials {
         }
 
         if let Some(access_token) = json["access_token"].as_str() {
+            let life = Duration::from_secs(json["expires_in"].as_u64().unwrap());
             self.access_token = access_token.to_owned();
+            self.access_token_expiry = Some(now + life - LEEWAY);
             self.refresh_token = json["refresh_token"].as_str().unwrap().to_owned();
         }
     }

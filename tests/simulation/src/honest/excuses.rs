@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use super::handlers::Page;
 use super::races::Race;
 use super::trace::{Effect, Exchange, Outcome, Trace};
 use super::{Action, Device};
@@ -92,8 +93,13 @@ impl<'a> History<'a> {
             (Excuse::OwnWish, history.visits().any(starts_empty)),
             (Excuse::E35, history.visits().any(could_not_read)),
         ]);
-        excuses.extend(history.excuses());
-        excuses.extend(history.eviction());
+        excuses.extend(history.excuses_of_visitor());
+        if let Some(admitted) = self.first_admitted() {
+            let since = admitted.max(write.began);
+            let of_user = Self { since, ..self };
+            excuses.extend(of_user.excuses());
+            excuses.extend(of_user.eviction());
+        }
 
         // A race for the cookie signs the user out, so it must have come before their last sign-in.
         let mut races = history.races_for_entry(write);
@@ -114,7 +120,7 @@ impl<'a> History<'a> {
         excuses
     }
 
-    fn excuses_with_races(self) -> Vec<Excuse> {
+    pub(super) fn excuses_with_races(self) -> Vec<Excuse> {
         let mut excuses = self.excuses();
         excuses.extend(self.races_for_cookie().into_iter().map(Excuse::E52));
         excuses
@@ -137,17 +143,26 @@ impl<'a> History<'a> {
         excuses
     }
 
+    /// A visitor's session is nobody's, so neither other devices nor the limit can end it.
+    fn excuses_of_visitor(self) -> Vec<Excuse> {
+        Self::applicable([
+            (Excuse::E26, self.has_lost_credentials()),
+            (Excuse::E51, self.has_failed_too_late()),
+        ])
+    }
+
     fn has_timed_out(self) -> bool {
         // A visitor's session has no idle timeout.
         let first_sign_in = self.ever().find(|trace| trace.visit.action.signs_in());
         let mut used_at = first_sign_in.map_or(self.since, |trace| trace.began.max(self.since));
 
-        // A use during an outage may not have been recorded.
-        let is_use = |trace: &&Trace| trace.outage.is_none() && trace.visit.action != Action::Poll;
         let mut was_idle = false;
-        for trace in self.visits().filter(is_use) {
-            was_idle |= trace.began >= used_at + IDLE;
-            if trace.outcome == Outcome::Done {
+        for trace in self.visits() {
+            was_idle |= trace.ended >= used_at + IDLE;
+
+            // A use during an outage may not have been recorded.
+            let is_use = trace.outage.is_none() && trace.visit.action != Action::Poll;
+            if is_use && trace.outcome == Outcome::Done {
                 used_at = used_at.max(trace.began);
             }
         }
@@ -158,16 +173,22 @@ impl<'a> History<'a> {
         was_idle && self.setup.has(Feature::IdleTimeout) || self.visits().any(is_code_late)
     }
 
-    /// The limit may have given the place to another device. One that refuses sign-ins evicts only
-    /// a session that was never used.
-    fn eviction(self) -> Option<Excuse> {
+    /// The limit may have given the place to another device. It takes unused sessions first. Any
+    /// other goes only if the limit evicts, and younger ones need all the places.
+    pub(super) fn eviction(self) -> Option<Excuse> {
         let mut of_others = self.others().flat_map(Self::visits);
-        let has_rival = of_others.any(|trace| trace.visit.action.signs_in());
-        let may_evict = self.limit_evicts() || self.has_unused_session();
-        self.why_full().filter(|_| has_rival && may_evict)
+        if !of_others.any(|trace| trace.visit.action.signs_in()) {
+            return None;
+        }
+        if self.has_unused_session() {
+            return self.why_full();
+        }
+
+        let since = self.signed_in_before(self.since).unwrap_or(self.since);
+        self.why_full_since(since).filter(|_| self.limit_evicts())
     }
 
-    fn limit_evicts(self) -> bool {
+    pub(super) fn limit_evicts(self) -> bool {
         self.setup.limit.is_some() && !self.setup.has(Feature::LimitRefuses)
     }
 
@@ -177,6 +198,11 @@ impl<'a> History<'a> {
 
     /// Returns `true` if a minute has passed after a sign-in before the device came back.
     fn has_unused_session(self) -> bool {
+        // An app need not come back before its access token expires.
+        if self.device.has_tokens() && self.limit_evicts() {
+            return false;
+        }
+
         let is_used = |sign_in: &Exchange| {
             let healthy = self.visits().filter(|trace| trace.outage.is_none());
             healthy.flat_map(|trace| &trace.exchanges).any(|page| {
@@ -185,8 +211,7 @@ impl<'a> History<'a> {
                     && page.arrived < sign_in.sent + MINUTE
             })
         };
-        let mut exchanges = self.visits().flat_map(|trace| &trace.exchanges);
-        exchanges.any(|exchange| {
+        self.exchanges().any(|exchange| {
             exchange.signs_in() && exchange.effect == Effect::Replaces && !is_used(exchange)
         })
     }
@@ -206,7 +231,12 @@ impl<'a> History<'a> {
     }
 
     /// The plainest reason for which the user may have needed more places than the limit has.
-    fn why_full(self) -> Option<Excuse> {
+    pub(super) fn why_full(self) -> Option<Excuse> {
+        self.why_full_since(Duration::ZERO)
+    }
+
+    /// As [`Self::why_full`], but counts only the sign-ins that were not over at that time.
+    fn why_full_since(self, since: Duration) -> Option<Excuse> {
         let limit = self.setup.limit?;
         let mut devices = 0;
         let mut repeated = 0;
@@ -214,7 +244,10 @@ impl<'a> History<'a> {
 
         for history in self.others().chain([self]) {
             let signs_in = |trace: &&Trace| trace.visit.action.signs_in();
-            let sign_ins: Vec<_> = history.ever().filter(signs_in).collect();
+            let sign_ins: Vec<_> = Self { since, ..history }
+                .visits()
+                .filter(signs_in)
+                .collect();
             failed += sign_ins.iter().filter(|trace| trace.met_failure()).count();
 
             // An app signs in without its tokens, and so is a new device each time.
@@ -238,17 +271,20 @@ impl<'a> History<'a> {
     /// The user has signed out their other devices, or changed the password on one. Or they have
     /// signed out everywhere here, and an outage has come before the sign-in.
     fn was_asked_for(self) -> bool {
-        let ends_others = |trace: &Trace| {
-            let has_run = trace.has_failed()
-                || trace.has_changed_password
-                || !trace.is_refused_as("not-signed-in");
-            trace.visit.action.ends_other_sessions() && has_run
+        let ends_others = |exchange: &Exchange| {
+            let is_wish = matches!(
+                exchange.page,
+                Page::Of(Action::SignOutOthers | Action::SignOutEverywhereAndIn)
+            );
+            // A wish that was refused must have no effect. After a 503, nobody knows.
+            let may_be_granted = exchange.outcome == Outcome::Done || exchange.has_failed();
+            is_wish && may_be_granted || exchange.log.has_ended_sessions
         };
         let has_only_signed_out = |trace: &Trace| {
             trace.visit.action == Action::SignOutEverywhereAndIn && trace.has_failed()
         };
 
-        self.others().flat_map(Self::visits).any(ends_others)
+        self.others().flat_map(Self::exchanges).any(ends_others)
             || self.visits().any(has_only_signed_out)
     }
 
@@ -322,6 +358,34 @@ impl<'a> History<'a> {
         Self { traces, ..self }
     }
 
+    /// The time at which the user last sent a password or code that had signed them in by `time`.
+    pub(super) fn signed_in_before(self, time: Duration) -> Option<Duration> {
+        self.admissions()
+            .filter(|exchange| exchange.page.is_part_of_sign_in() && exchange.received <= time)
+            .map(|exchange| exchange.sent)
+            .max()
+    }
+
+    fn first_admitted(self) -> Option<Duration> {
+        self.admissions().map(|exchange| exchange.sent).min()
+    }
+
+    /// Returns `true` if the device has a cart, and has never been signed in.
+    pub(super) fn is_visitor(self) -> bool {
+        let has_cart = self
+            .ever()
+            .any(|trace| trace.visit.action == Action::FillCart);
+        has_cart && self.first_admitted().is_none()
+    }
+
+    /// The sign-ins whose credentials have reached the device.
+    fn admissions(self) -> impl Iterator<Item = &'a Exchange> {
+        self.ever()
+            .filter(|trace| !trace.visit.is_lost)
+            .flat_map(|trace| &trace.exchanges)
+            .filter(|exchange| exchange.signs_in() && exchange.outcome == Outcome::Done)
+    }
+
     /// The histories of the user's other devices.
     fn others(self) -> impl Iterator<Item = Self> {
         Device::ALL
@@ -335,7 +399,11 @@ impl<'a> History<'a> {
         self.ever().filter(move |trace| trace.ended >= self.since)
     }
 
-    fn ever(self) -> impl Iterator<Item = &'a Trace> {
+    pub(super) fn exchanges(self) -> impl Iterator<Item = &'a Exchange> {
+        self.visits().flat_map(|trace| &trace.exchanges)
+    }
+
+    pub(super) fn ever(self) -> impl Iterator<Item = &'a Trace> {
         let traces = self.traces.iter();
         traces.filter(move |trace| trace.visit.device == self.device)
     }

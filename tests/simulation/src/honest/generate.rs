@@ -173,9 +173,7 @@ impl Generator {
         let mut actions = Action::ALL.to_vec();
         actions.extend([Action::Refresh, Action::SignInAgain, Action::SwitchTeam].repeat(3));
         actions.retain(|action| action.suits(device));
-        actions.retain(|action| {
-            has_signed_in || action.needs_no_session() || *action == Action::FillCart
-        });
+        actions.retain(|action| has_signed_in || action.is_open_to_visitors());
         actions.retain(|action| has_users || !action.needs_users());
         self.pick(&actions)
     }

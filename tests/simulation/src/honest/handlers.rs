@@ -1,8 +1,10 @@
 //! The application's handlers, as people write them.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use session_core::{SessionError, SessionHandle, SignIn};
 use session_http::Rejection;
 use session_token::{TokenResponse, Tokens};
@@ -10,7 +12,7 @@ use tokio::time::sleep;
 
 use super::{Action, Device};
 use crate::moves::{Edit, Factor};
-use crate::world::{Database, Row};
+use crate::world::{Database, Row, SimulatedClock};
 
 const HASHING: Duration = Duration::from_millis(200);
 const MAILING: Duration = Duration::from_millis(500);
@@ -26,6 +28,34 @@ pub(super) enum Page {
     SignOut,
 }
 
+impl Page {
+    pub(super) const fn needs_user(self) -> bool {
+        matches!(self, Self::Of(action) if !action.is_open_to_visitors())
+    }
+
+    /// Returns `true` if it takes the password, or the code that follows it.
+    pub(super) const fn is_part_of_sign_in(self) -> bool {
+        match self {
+            Self::Of(action) => action.needs_no_session(),
+            Self::Password => true,
+            Self::SignOut => false,
+        }
+    }
+
+    pub(super) fn takes_password(self) -> bool {
+        self.is_part_of_sign_in() && self != Self::Of(Action::SignInWithCode)
+    }
+}
+
+/// The application's own record of a request, which it keeps even if the request is refused.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Log {
+    /// The time at which the handler asked for a sign-in, after it had hashed the password.
+    pub(super) sign_in_began: Option<Duration>,
+    /// Set once the handler has saved a new password, or signed its user out everywhere.
+    pub(super) has_ended_sessions: bool,
+}
+
 /// The body of a response.
 #[derive(Default)]
 pub(super) struct Body {
@@ -37,6 +67,8 @@ pub(super) struct Body {
 pub(super) struct Context {
     pub(super) device: Device,
     pub(super) database: Database,
+    pub(super) clock: SimulatedClock,
+    pub(super) log: Arc<Mutex<Log>>,
     pub(super) has_users: bool,
     /// The name of the entry that a write adds.
     pub(super) entry: String,
@@ -59,6 +91,7 @@ impl Context {
                 self.signed_in(&session).await?;
                 body.entries = session.names().await?;
             }
+            Page::Of(Action::ViewCart) => body.entries = session.names().await?,
             Page::Of(action @ (Action::SignIn | Action::Renew | Action::SignOutOthers))
                 if self.device.has_tokens() =>
             {
@@ -76,7 +109,6 @@ impl Context {
     }
 
     async fn form(&self, action: Action, session: &SessionHandle) -> Result<(), SessionError> {
-        let user = self.device.user();
         match action {
             Action::Write => {
                 self.signed_in(session).await?;
@@ -95,6 +127,7 @@ impl Context {
             }
             Action::SignInWithCode => {
                 let tried = session.try_second_factor::<Row>().await?;
+                self.log.lock().sign_in_began = Some(self.clock.elapsed());
                 tried.finish(Factor::Otp.name()).await.map(drop)
             }
             Action::SwitchTeam => {
@@ -111,23 +144,26 @@ impl Context {
             Action::SignOutEverywhereAndIn => {
                 let row = self.signed_in(session).await?;
                 sleep(HASHING).await;
-                session.sessions().sign_out(user).await?;
+                session.sessions().sign_out(row.user).await?;
+                self.log.lock().has_ended_sessions = true;
                 self.sign_in(session, row).await
             }
             Action::ChangePassword => {
                 self.signed_in(session).await?;
                 sleep(HASHING).await;
-                let save = async { Ok::<_, Infallible>(self.database.edit(user, Edit::Password)) };
+                let save = async { Ok::<_, Infallible>(self.save_password()) };
                 session.change_password(save).await
             }
             Action::SavePasswordAndSignIn => {
                 self.signed_in(session).await?;
                 sleep(HASHING).await;
-                let row = self.database.edit(user, Edit::Password);
+                let row = self.save_password();
                 sleep(MAILING).await;
                 self.sign_in(session, row).await
             }
-            Action::Read | Action::Poll | Action::Refresh => unreachable!("{action:?} is no form"),
+            Action::Read | Action::ViewCart | Action::Poll | Action::Refresh => {
+                unreachable!("{action:?} is no form")
+            }
         }
     }
 
@@ -165,7 +201,13 @@ impl Context {
         row
     }
 
+    fn save_password(&self) -> Row {
+        self.log.lock().has_ended_sessions = true;
+        self.database.edit(self.device.user(), Edit::Password)
+    }
+
     async fn sign_in(&self, session: &SessionHandle, row: Row) -> Result<(), SessionError> {
+        self.log.lock().sign_in_began = Some(self.clock.elapsed());
         if self.has_users {
             return session.sign_in_as(&row).await;
         }

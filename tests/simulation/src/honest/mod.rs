@@ -12,6 +12,7 @@
 //! | `play` | the course of a story, and its judgement |
 //! | `excuses` | the only reasons for which a device may be signed out |
 //! | `races` | those of them that two tabs cause |
+//! | `refusals` | the only reasons for which a request may get an error |
 //! | `open_faults` | a story for each fault that needs an excuse today |
 
 mod client;
@@ -21,6 +22,7 @@ mod handlers;
 mod open_faults;
 mod play;
 mod races;
+mod refusals;
 mod trace;
 
 use serde::{Deserialize, Serialize};
@@ -135,6 +137,8 @@ enum Action {
     Write,
     /// A write for which nobody has to be signed in.
     FillCart,
+    /// A read for which nobody has to be signed in.
+    ViewCart,
     /// A page reads the session again and again for two seconds, and leaves it idle.
     Poll,
     ListDevices,
@@ -155,10 +159,11 @@ enum Action {
 }
 
 impl Action {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 18] = [
         Self::Read,
         Self::Write,
         Self::FillCart,
+        Self::ViewCart,
         Self::Poll,
         Self::ListDevices,
         Self::SignIn,
@@ -175,13 +180,24 @@ impl Action {
         Self::Refresh,
     ];
 
+    const fn reads(self) -> bool {
+        matches!(
+            self,
+            Self::Read | Self::ViewCart | Self::Poll | Self::ListDevices
+        )
+    }
+
     const fn writes(self) -> bool {
         matches!(self, Self::Write | Self::FillCart)
     }
 
     /// Returns `true` if a browser is redirected afterwards.
     const fn is_form(self) -> bool {
-        !self.writes() && !matches!(self, Self::Read | Self::Poll | Self::ListDevices)
+        !self.reads() && !self.writes()
+    }
+
+    const fn is_open_to_visitors(self) -> bool {
+        self.needs_no_session() || matches!(self, Self::FillCart | Self::ViewCart)
     }
 
     /// Returns `true` if the user gives a password, so that it works without a session.

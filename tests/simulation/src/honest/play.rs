@@ -131,12 +131,29 @@ impl<'a> Site<'a> {
         let tabs = numbered.map(|(n, visit)| Tab::visit(self, *visit, format!("entry-{n}")));
         let traces = try_join_all(tabs).await?;
 
+        let first = self.traces.len();
         self.traces.extend(traces);
+        for trace in &self.traces[first..] {
+            self.check_responses(trace)?;
+        }
+
         for visit in visits {
             self.played.push(Played {
                 name: name(&visit.action),
                 layers: self.servers[0].layers,
             });
+        }
+        Ok(())
+    }
+
+    /// Checks that each error of a visit has a reason.
+    fn check_responses(&self, trace: &Trace) -> Checked {
+        let history = self.history_of(trace.visit.device);
+        for exchange in &trace.exchanges {
+            let Exchange { page, outcome, .. } = exchange;
+            let has_reason = history.is_due(trace, exchange)
+                || self.accepts_any(history.excuses_for_refusal(trace, exchange));
+            ensure!(has_reason, "{page:?} gets {outcome:?}", exchange.sent);
         }
         Ok(())
     }
@@ -229,20 +246,26 @@ impl<'a> Site<'a> {
             self.visit_all(&Vec::from_iter(visits.map(visit))).await?;
         }
 
+        let visitors = Device::ALL
+            .into_iter()
+            .filter(|device| self.history_of(*device).is_visitor());
+        let visits = visitors.map(|device| Visit::new(device, Action::ViewCart));
+        self.visit_all(&Vec::from_iter(visits)).await?;
+
         for last in &self.traces[first..] {
             self.check_device(last)?;
         }
         self.check_thefts()
     }
 
-    /// Checks the `last` visit of a device: it is signed in, and finds what it has written.
+    /// Checks the `last` visit of a device: it gets its page, and finds what it has written.
     fn check_device(&self, last: &Trace) -> Checked {
         let device = last.visit.device;
         let history = self.history_of(device);
         if last.outcome != Outcome::Done {
             let is_excused = self.accepts_any(history.excuses_for_sign_out());
             ensure!(is_excused, "a device is signed out", device);
-        } else if last.visit.action == Action::Read {
+        } else if last.visit.action.reads() {
             let is_lost = |write: &&Trace| {
                 let is_acknowledged = write.visit.action.writes() && write.outcome == Outcome::Done;
                 is_acknowledged && !last.entries.contains(&write.entry)

@@ -3,12 +3,16 @@
 use super::Action;
 use super::excuses::History;
 use super::handlers::Page;
-use super::trace::{Effect, Exchange, Trace};
+use super::trace::{Effect, Exchange, Outcome, Trace};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Race {
     /// A write is too late for the copy that a sign-in makes.
     WriteDuringSignIn,
+    /// A write reaches the first click's session, and the second click copies the one before it.
+    WriteBetweenSignIns,
+    /// Another tab writes and ends the session, of which a sign-in then has only an earlier copy.
+    WriteBeforeEnd,
     /// Two requests without a session each begin one, and the browser keeps the last cookie.
     TwoFirstCookies,
     /// A renewal between two clicks on a form keeps the second from being recognised.
@@ -40,9 +44,20 @@ impl History<'_> {
 
     /// The races in which an entry may have been left behind.
     pub(super) fn races_for_entry(&self, write: &Trace) -> Vec<Race> {
-        let is_missed = |Tab(trace, exchange): Tab<'_>, sign_in: Tab<'_>| {
-            std::ptr::eq(trace, write) && self.may_miss(sign_in, exchange)
+        let is_beside_sign_in = |like: &dyn Fn(&Exchange, Tab<'_>) -> bool| {
+            self.any_pair(|Tab(trace, exchange), sign_in| {
+                std::ptr::eq(trace, write)
+                    && exchange.outcome == Outcome::Done
+                    && sign_in.1.signs_in()
+                    && sign_in.1.sent < exchange.received
+                    && like(exchange, sign_in)
+            })
         };
+        let is_elsewhere = is_beside_sign_in(&|write, sign_in| {
+            write.cookie != sign_in.1.cookie && self.is_sent_twice(sign_in)
+        });
+        let is_before_end = is_beside_sign_in(&|write, sign_in| self.ends_early(write, sign_in));
+
         let is_first_write = |one: Tab<'_>, other: Tab<'_>| {
             std::ptr::eq(one.0, write) && is_first_cookie_replaced(one, other)
         };
@@ -58,25 +73,32 @@ impl History<'_> {
         };
 
         Self::applicable([
-            (Race::WriteDuringSignIn, self.any_pair(is_missed)),
+            (Race::WriteDuringSignIn, is_beside_sign_in(&is_after_copy)),
+            (Race::WriteBetweenSignIns, is_elsewhere),
+            (Race::WriteBeforeEnd, is_before_end),
             (Race::TwoFirstCookies, self.any_pair(is_first_write)),
             (Race::RenewalBetweenClicks, self.any_pair(is_between_clicks)),
         ])
     }
 
-    fn may_miss(&self, Tab(trace, sign_in): Tab<'_>, write: &Exchange) -> bool {
-        let is_after_copy = write.answered >= sign_in.answered || is_slow(trace);
+    fn is_sent_twice(&self, Tab(_, sign_in): Tab<'_>) -> bool {
+        let mut exchanges = self.ever().flat_map(|trace| &trace.exchanges);
+        exchanges.any(|other| other.page == sign_in.page && other.overlaps(sign_in))
+    }
 
-        // Another sign-in or a new stamp can end the session before the copy is brought up to date.
-        let is_twice =
-            self.any_pair(|one, other| std::ptr::eq(one.1, sign_in) && other.1.signs_in());
-        let may_end_early = is_twice || trace.visit.action == Action::SavePasswordAndSignIn;
+    /// Returns `true` if a third request may have ended the session after a write, and before the
+    /// sign-in could read it again: it had another sign-in's cookie, or met a new password.
+    fn ends_early(&self, write: &Exchange, Tab(trace, sign_in): Tab<'_>) -> bool {
+        let has_new_password = trace.visit.action == Action::SavePasswordAndSignIn;
+        let is_twice = self.is_sent_twice(Tab(trace, sign_in));
 
-        // The first click's response may have given the write another session.
-        let is_elsewhere = write.cookie != sign_in.cookie;
-        sign_in.signs_in()
-            && sign_in.sent < write.received
-            && (is_after_copy || may_end_early || is_elsewhere)
+        let ends_session = |third: &Exchange| {
+            third.overlaps(sign_in)
+                && !std::ptr::eq(third, write)
+                && third.answered >= write.arrived
+                && (has_new_password || is_twice && third.cookie != sign_in.cookie)
+        };
+        sign_in.arrived <= write.answered && self.exchanges().any(ends_session)
     }
 
     fn have_sign_ins_crossed(&self) -> bool {
@@ -109,6 +131,12 @@ impl History<'_> {
             |one: Tab<'_>| tabs().any(|other| one.1.overlaps(other.1) && like(one, other));
         !self.device.has_tokens() && tabs().any(has_partner)
     }
+}
+
+/// On a slow store, the copy is made at some time between the handler's call and its response.
+fn is_after_copy(write: &Exchange, Tab(_, sign_in): Tab<'_>) -> bool {
+    let began = sign_in.log.sign_in_began;
+    began.is_some_and(|began| write.answered >= began)
 }
 
 fn is_first_cookie_replaced(Tab(_, one): Tab<'_>, Tab(_, other): Tab<'_>) -> bool {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::handlers::Page;
+use super::handlers::{Log, Page};
 use super::{Action, Visit};
 use crate::world::Outage;
 
@@ -46,7 +46,7 @@ impl Trace {
     }
 
     pub(super) fn is_refused_as(&self, name: &str) -> bool {
-        matches!(&self.outcome, Outcome::Refused(_, why) if why == name)
+        self.outcome.is_refused_as(name)
     }
 }
 
@@ -55,6 +55,8 @@ pub(super) struct Exchange {
     pub(super) page: Page,
     /// The session cookie that the request had.
     pub(super) cookie: Option<String>,
+    /// Set if it had an access token whose `expires_in` was over.
+    pub(super) has_expired_token: bool,
     pub(super) sent: Duration,
     /// The time at which the request reached the server.
     pub(super) arrived: Duration,
@@ -65,6 +67,7 @@ pub(super) struct Exchange {
     pub(super) met_outage: bool,
     pub(super) outcome: Outcome,
     pub(super) effect: Effect,
+    pub(super) log: Log,
 }
 
 impl Exchange {
@@ -96,6 +99,12 @@ pub(super) enum Outcome {
     /// With the status, and the last part of the problem's type or OAuth's `error`.
     Refused(u16, String),
     Lost,
+}
+
+impl Outcome {
+    pub(super) fn is_refused_as(&self, name: &str) -> bool {
+        matches!(self, Self::Refused(_, why) if why == name)
+    }
 }
 
 /// What a response does to the session cookie or the tokens of its client.
