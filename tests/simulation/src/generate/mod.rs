@@ -11,8 +11,8 @@ use fastrand::Rng;
 
 use self::tables::{FEATURES, KINDS, NEEDS, OF_FEATURES, PROCEDURES, TROUBLES};
 use crate::moves::{
-    Claims, Code, Device, Edit, Factor, FeedState, Former, Login, Move, Names, PeerCall, Submitted,
-    Token, User, Via, name,
+    Claims, Code, Device, Edit, Factor, FeedState, Former, Job, Login, Move, Names, PeerCall,
+    Submitted, Token, User, Via, name,
 };
 use crate::setup::{Feature, Procedure, Setup};
 use crate::story::{Point, Step, Story, Trouble};
@@ -321,6 +321,18 @@ impl Generator {
             Submitted::Code,
         ];
         self.pick(&forms)
+    }
+
+    fn job(&mut self) -> Job {
+        let sign_in = Job::SignIn(self.user());
+        self.pick(&[
+            Job::Write,
+            Job::Write,
+            sign_in,
+            sign_in,
+            Job::Renew,
+            Job::SignOut,
+        ])
     }
 
     fn peer_call(&mut self) -> PeerCall {

@@ -51,6 +51,8 @@ pub(crate) enum Form {
     RefreshToken,
     /// The code of a link to a web view. Its session is the phone's.
     Link,
+    /// The string of `Sessions::run`.
+    String,
     /// An open stream, which needs no further proof.
     Stream,
 }
@@ -62,6 +64,7 @@ impl Form {
             Self::AccessToken => "an access token",
             Self::RefreshToken => "a refresh token",
             Self::Link => "a link",
+            Self::String => "a string",
             Self::Stream => "a stream",
         }
     }

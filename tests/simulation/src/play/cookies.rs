@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use session_core::TokenFormat;
+use session_core::{SessionId, TokenFormat};
 
 use super::Player;
 use super::binding::BOUND_COOKIE;
@@ -66,10 +66,7 @@ impl Player<'_> {
             model.credentials[c].text = text.to_owned();
             return c;
         }
-        let id = TokenFormat::default()
-            .decode(without_mac(text).as_bytes())
-            .unwrap()
-            .id;
+        let id = id_in(text);
         let s = model.find(id).unwrap_or_else(|| {
             let s = model.create(Some(id));
             let is_old = |c: &CredentialNo| model.is_newest(*c) != Truth::Yes;
@@ -80,6 +77,11 @@ impl Player<'_> {
         model.add_secret(s, presented);
         model.issue(Form::Cookie, text, s, End::NEVER)
     }
+}
+
+pub(super) fn id_in(token: &str) -> SessionId {
+    let plain = without_mac(token);
+    TokenFormat::default().decode(plain.as_bytes()).unwrap().id
 }
 
 /// Returns a plain token that is the same under every cookie key. The last character of the secret

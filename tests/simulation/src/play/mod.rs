@@ -20,6 +20,7 @@ mod impersonation;
 mod mail;
 mod operator;
 mod pages;
+mod program;
 mod races;
 mod request;
 mod resubmit;
@@ -210,6 +211,7 @@ impl<'a> Player<'a> {
             Move::RefreshEntry(device) => self.refresh_entry(device).await,
             Move::Renew(browser) => self.renew(browser).await,
             Move::OpenStream(browser) => self.open_stream(browser).await,
+            Move::OpenSocket(browser) => self.open_socket(browser).await,
             Move::ListDevices(device) => self.list_devices(device).await,
             Move::LateResponse(nth) => self.late_response(nth),
 
@@ -272,6 +274,8 @@ impl<'a> Player<'a> {
             Move::WebViewLink(phone) => self.web_view_link(phone).await,
             Move::OpenWebView(browser) => self.open_web_view(browser).await,
             Move::OpenWebViewTwice(browser, seed) => self.open_link_twice(browser, seed).await,
+
+            Move::Run(job) => self.run_job(job).await,
 
             Move::Steal(nth) => self.steal(nth).await,
             Move::StealBeforeExpiry(nth) => self.steal_before_expiry(nth).await,

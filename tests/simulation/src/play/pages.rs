@@ -1,14 +1,17 @@
 //! Moves that use a session.
 
 use std::future::{Ready, ready};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use futures_util::future::{Either, select};
 use session_core::store::{Freshness, LoadOutcome};
 use session_core::{Clock as _, SessionError, SessionHandle};
 use session_token::Tokens;
 use tokio::task::JoinHandle;
+use tokio::time::sleep;
 
 use super::Player;
 use super::request::{Exchange, InFlight, NOTE, Reply, Route};
@@ -22,6 +25,9 @@ pub(super) const LOOKALIKE: &str = "~my-holiday-photos-of-summer-";
 
 /// The time within which a stream notices that its session has ended.
 const STREAM_DELAY: Duration = Duration::from_secs(30);
+
+/// The time between two messages on a socket. Several fit into [`STREAM_DELAY`].
+const MESSAGE_GAP: Duration = Duration::from_millis(700);
 
 pub(super) struct Stream {
     pub(super) machine: usize,
@@ -345,6 +351,33 @@ impl Player<'_> {
 
     pub(super) async fn open_stream(&mut self, browser: Device) -> Checked {
         narrate!(self, "{browser} opens a stream");
+        self.keep_open(browser, async |session| session.ended().await)
+            .await
+    }
+
+    pub(super) async fn open_socket(&mut self, browser: Device) -> Checked {
+        narrate!(self, "{browser} opens a socket");
+        let serve = async |session: SessionHandle| {
+            loop {
+                // The message is polled first, so that a jump in time drops the call, too.
+                let message = pin!(sleep(MESSAGE_GAP));
+                if let Either::Right(_) = select(message, pin!(session.ended())).await {
+                    break;
+                }
+            }
+        };
+        self.keep_open(browser, serve).await
+    }
+
+    /// Sends a request whose session goes on in a task, until `serve` returns.
+    async fn keep_open<F>(
+        &mut self,
+        browser: Device,
+        serve: impl FnOnce(SessionHandle) -> F,
+    ) -> Checked
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
         let handler = async |session: SessionHandle, _| Ok::<_, SessionError>(session);
         let reply = self.request(browser, Route::Get, handler).await?;
         let is_open = self.expect_page("a stream", &reply)? == Truth::Yes;
@@ -358,7 +391,7 @@ impl Player<'_> {
         self.streams.push(Stream {
             machine: self.machine,
             credential: self.model.issue(Form::Stream, "", s, end),
-            ended: tokio::spawn(async move { session.ended().await }),
+            ended: tokio::spawn(serve(session)),
         });
         Ok(())
     }

@@ -73,7 +73,7 @@ pub(super) struct Reply<T> {
     pub(super) value: Option<T>,
     pub(super) outcome: Outcome,
     /// The refusals that any request may get if its credential is old.
-    if_stale: [(&'static str, Truth); 4],
+    pub(super) if_stale: [(&'static str, Truth); 4],
 }
 
 #[derive(Debug, PartialEq)]
@@ -446,7 +446,7 @@ impl Player<'_> {
     }
 }
 
-async fn inspect(session: &SessionHandle) -> Result<Option<Seen>, SessionError> {
+pub(super) async fn inspect(session: &SessionHandle) -> Result<Option<Seen>, SessionError> {
     // First, because this ends the session of a user who is gone.
     let identity = session.identity().await?;
     let Some(id) = session.id().await? else {

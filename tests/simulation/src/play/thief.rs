@@ -92,9 +92,9 @@ impl Player<'_> {
 
     pub(super) fn copy(&mut self, nth: usize) -> Checked {
         let (model, mut working) = (&self.model, self.stolen());
-        // Anybody can open a link.
-        working
-            .retain(|c| model.credentials[*c].form != Form::Link && model.works(*c) != Truth::No);
+        // Anybody can open a link, and the intruder's moves are requests, which take no string.
+        working.retain(|c| !matches!(model.credentials[*c].form, Form::Link | Form::String));
+        working.retain(|c| model.works(*c) != Truth::No);
         let Some(c) = pick(&working, nth) else {
             return Ok(());
         };
@@ -205,6 +205,7 @@ impl Player<'_> {
         self.reset_client(Device::Thief, None);
         match form {
             Form::Link => self.open_link(Device::Thief, c).await,
+            Form::String => self.try_string(c).await,
             Form::RefreshToken => {
                 let response = self.run(self.post_refresh(c)).await?;
                 self.refreshed(Device::Thief, c, &response).map(drop)
