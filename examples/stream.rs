@@ -24,9 +24,10 @@ async fn dashboard(session: SignedIn) -> Sse<impl Stream<Item = Result<Event, In
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
 
-        // Writes once a minute at most, and fails when the session has ended.
+        // An error may be an outage, so leave the closing to `ended`: an `EventSource` would
+        // reconnect, get 503, and give up for good.
         if seconds % 60 == 0 {
-            session.touch().await.ok()?;
+            let _ = session.touch().await;
         }
 
         let event = Event::default().data(format!("open for {seconds} s"));
