@@ -1,0 +1,152 @@
+//! A chat over WebSockets. A socket closes a moment after its user signs out, on any server, and
+//! the page reconnects after any other close. Run `cargo run --bin chat`, and open two tabs.
+//!
+//! In a package of your own: `cargo add axum --features ws`
+
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::State;
+use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
+use axum::http::StatusCode;
+use axum::response::{Html, Redirect, Response};
+use axum::routing::{any, get, post};
+use session_tower::{
+    BoxError, Error, Session, SessionLayer, Sessions, SignIn, SignedIn, Site, Verdict,
+};
+use tokio::sync::broadcast;
+use tokio::time::Instant;
+
+const PAGE: &str = r#"<!doctype html>
+<title>Chat</title>
+<form method=post>
+  <button formaction=/enter>Sign in</button>
+  <button formaction=/leave>Sign out</button>
+  <output id=state>Connecting…</output>
+</form>
+<pre id=log></pre>
+<form id=say><input id=text aria-label=Message maxlength=1000 required> <button>Send</button></form>
+<script type=module>
+  /** @type {WebSocket | undefined} */
+  let socket;
+
+  const retry = () => {
+    state.value = "Reconnecting…";
+    setTimeout(connect, 1000 + Math.random() * 2000);
+  };
+
+  async function connect() {
+    const signal = AbortSignal.timeout(10_000);
+    const response = await fetch("/me", { signal }).catch(() => null);
+    if (response?.status === 401) {
+      state.value = "Signed out";
+      return;
+    }
+    if (!response?.ok) return retry();
+
+    socket = new WebSocket("/socket");
+    socket.onopen = () => (state.value = "Connected");
+    socket.onmessage = (event) => log.append(event.data, "\n");
+    socket.onclose = retry;
+  }
+
+  say.onsubmit = (event) => {
+    event.preventDefault();
+    if (socket?.readyState !== WebSocket.OPEN) return;
+    socket.send(text.value);
+    say.reset();
+  };
+
+  connect();
+</script>"#;
+
+/// Reaches the sockets of this server only.
+type Room = broadcast::Sender<String>;
+
+async fn join(session: SignedIn, State(room): State<Room>, upgrade: WebSocketUpgrade) -> Response {
+    session.leave_idle();
+
+    let upgrade = upgrade.max_message_size(4096);
+    upgrade.on_upgrade(async move |socket| {
+        tokio::select! {
+            () = session.ended() => {} // drops the socket
+            _ = talk(socket, &session, &room) => {}
+        }
+    })
+}
+
+/// Relays messages until the client leaves, or falls too far behind.
+async fn talk(mut socket: WebSocket, session: &SignedIn, room: &Room) -> Result<(), BoxError> {
+    let mut lines = room.subscribe();
+    let mut next_touch = Instant::now();
+
+    loop {
+        let text = tokio::select! {
+            line = lines.recv() => {
+                socket.send(line?.into()).await?;
+                continue;
+            }
+            message = socket.recv() => match message.transpose()? {
+                Some(Message::Text(text)) => text,
+                Some(_) => continue,
+                None => return Ok(()),
+            },
+        };
+        room.send(format!("User {}: {text}", session.subject()))?;
+
+        // Whoever writes is not idle. An error may be an outage, so leave the closing to `ended`.
+        if Instant::now() >= next_touch {
+            let _ = session.touch().await;
+            next_touch = Instant::now() + Duration::from_secs(60);
+        }
+    }
+}
+
+/// Tells the script whether to reconnect: a browser hides the status of a refused upgrade.
+async fn me(session: Session) -> Result<StatusCode, Error> {
+    session.leave_idle();
+
+    if session.subject().await?.is_some() {
+        return Ok(StatusCode::OK);
+    }
+    Ok(match session.verdict().await? {
+        // A new cookie is on its way, as during a change of password.
+        Verdict::Superseded => StatusCode::CONFLICT,
+        Verdict::Uncertain => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::UNAUTHORIZED,
+    })
+}
+
+/// Stands for your own sign-in: see `accounts/`.
+async fn enter(session: Session) -> Result<Redirect, Error> {
+    let user_id = 1;
+    let ticket = session.sessions().begin_sign_in(user_id).await?;
+    session.sign_in(SignIn::new(ticket)).await?;
+    Ok(Redirect::to("/"))
+}
+
+async fn leave(session: Session) -> Result<Redirect, Error> {
+    session.sign_out().await?;
+    Ok(Redirect::to("/"))
+}
+
+pub fn app(sessions: Sessions, site: &Site) -> Router {
+    Router::new()
+        .route("/", get(Html(PAGE)))
+        .route("/enter", post(enter))
+        .route("/leave", post(leave))
+        .route("/me", get(me))
+        .route("/socket", any(join))
+        .with_state(Room::new(256))
+        .layer(SessionLayer::for_site(sessions, site))
+}
+
+#[tokio::main]
+async fn main() -> Result<(), BoxError> {
+    let site = Site::from_env()?;
+    let app = app(Sessions::new(store_memory::MemoryStore::new()), &site);
+
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
+    println!("http://{}", listener.local_addr()?);
+    Ok(axum::serve(listener, app).await?)
+}
