@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::cluster::{self, ClusterContender, ClusterLength, ClusterRow};
 use crate::group::{Filter, Group};
 use crate::growth::{self, GROWTH, GrowthRow};
+use crate::http::waiters::{self, WAITERS};
 use crate::http::{self, HttpLength, Site, SiteRow};
 use crate::stores::{self, Length, Row};
 use crate::table;
@@ -35,8 +36,8 @@ pub struct Bench {
 #[command(name = "cargo xtask bench")]
 struct Options {
     /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http,
-    /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes or
-    /// growth; everything but growth by default
+    /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes,
+    /// growth or waiters; everything but the last two by default
     #[arg(default_value = "")]
     filter: String,
     /// Runs a short version, for a first impression
@@ -142,6 +143,11 @@ impl Bench {
             results.write(options);
             return results;
         }
+        if filter.names(WAITERS) {
+            results.waiters = waiters::measure(options.seed).await;
+            results.write(options);
+            return results;
+        }
         // What was measured is written after each part, because a whole run takes long, and the
         // next part may fail.
         results.bytes = weight::measure(&self.weights, &filter, count.unwrap_or(sessions));
@@ -188,6 +194,7 @@ struct Results {
     bytes: Vec<WeightRow>,
     tokens: Vec<TokenRow>,
     growth: Vec<GrowthRow>,
+    waiters: String,
 }
 
 impl Results {
@@ -214,6 +221,7 @@ impl Results {
             table::bytes(&self.bytes),
             table::tokens(&self.tokens),
             growth::table(&self.growth),
+            self.waiters.clone(),
         ]
         .concat()
     }

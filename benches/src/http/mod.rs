@@ -18,6 +18,7 @@ mod quiet;
 mod raw_redis;
 mod table;
 mod user;
+pub(crate) mod waiters;
 
 use std::fmt;
 use std::net::SocketAddr;
