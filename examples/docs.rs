@@ -105,6 +105,12 @@ fn the_pages_show_the_files_that_are_tested() {
         assert_eq!(first_block(page, "```rs\n"), program, "docs/{page}.md");
     }
 
+    let chat = unindented(&read("chat.rs".into()));
+    for fence in ["```rust\n", "```js\n"] {
+        let shown = unindented(&first_block("websockets", fence));
+        assert!(chat.contains(&shown), "not as in chat.rs:\n{shown}");
+    }
+
     for (page, file) in [
         ("passwords", "sign_in"),
         ("sign-up", "sign_up"),

@@ -14,6 +14,8 @@ mod b2b;
 mod b2b_tests;
 #[path = "bff.rs"]
 mod bff;
+#[path = "chat.rs"]
+mod chat;
 #[path = "counter.rs"]
 mod counter;
 #[path = "encrypted.rs"]
@@ -36,6 +38,8 @@ mod provider_logout;
 mod readme;
 #[path = "stream.rs"]
 mod stream;
+#[path = "stream_tests.rs"]
+mod stream_tests;
 #[path = "support.rs"]
 mod support;
 #[path = "testing.rs"]
@@ -231,24 +235,6 @@ async fn api_serves_the_page_of_the_other_host_and_no_third_site() {
         "true"
     );
     assert_eq!(browser.get("/me").await.text(), "1");
-}
-
-#[tokio::test]
-async fn stream_ends_with_the_session() {
-    let app = TestApp::new(MemoryStore::new(), |sessions| {
-        stream::app(sessions, &site())
-    });
-    let browser = app.client();
-    browser.post("/enter", &()).await;
-    let leaving = async {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-        browser.post("/leave", &()).await
-    };
-    let both = async { tokio::join!(browser.get("/dashboard"), leaving) };
-    let (page, _) = tokio::time::timeout(Duration::from_secs(30), both)
-        .await
-        .unwrap();
-    assert!(page.text().contains("open for 0 s"));
 }
 
 #[tokio::test]

@@ -23,6 +23,7 @@
 //! - [Sign in](self::signing_in)
 //! - [Protect a route](self::protected_routes)
 //! - [Sign out](self::signing_out)
+//! - [WebSockets and event streams](self::websockets)
 //! - [Require a second factor](self::mfa)
 //! - [React to session expiry](self::session_expiry)
 //! - [Impersonate a user](self::acting_as_a_user)
@@ -113,6 +114,7 @@ macro_rules! pages {
             "`examples/accounts`": "examples/accounts",
             "`examples/api.rs`": "examples/api.rs",
             "`examples/bff.rs`": "examples/bff.rs",
+            "`examples/chat.rs`": "examples/chat.rs",
             "`examples/encrypted.rs`": "examples/encrypted.rs",
             "`examples/moving_in.rs`": "examples/moving_in.rs",
             "`examples/oauth.rs`": "examples/oauth.rs",
@@ -135,6 +137,7 @@ pages! {
     session_data: "../guide/session-data.md",
     protected_routes: "../guide/protected-routes.md",
     signing_out: "../guide/signing-out.md",
+    websockets: "../guide/websockets.md",
     accounts: "../guide/accounts.md",
     sign_up: "../guide/sign-up.md",
     passwords: "../guide/passwords.md",
