@@ -222,7 +222,8 @@ impl SessionHandle {
     }
 
     /// Spends a [one-time link](Sessions::issue_link), ends the user's other links of this purpose,
-    /// and returns the user. Of several requests with the same link, one succeeds.
+    /// and returns the user. Of several requests with the same link, one succeeds. Two different
+    /// links that are spent at the same instant can end each other.
     ///
     /// It signs nobody in. For a sign-in by mail, treat the link as you would a password: pass the
     /// user to [`sign_in_as`](Self::sign_in_as), and ask for their second factor if they have one.
