@@ -1,6 +1,8 @@
 //! A JSON API for a page of another origin, such as a single-page application: `app.example.com`
 //! calls `api.example.com`. `cargo run --bin api`
 //!
+//! The page is not included: the test has our own stand-in for it, and for the browser.
+//!
 //! In a package of your own: `cargo add tower-http --features cors`
 
 use axum::http::{HeaderName, HeaderValue, Method};

@@ -1,5 +1,7 @@
 //! A phone opens a page of the shop in a web view: a one-time link signs it in.
 //! `SECRET=$(openssl rand -hex 32) cargo run --bin web_view`
+//!
+//! It is tested only with our own stand-ins for the phone and its web view.
 
 use std::time::Duration;
 

@@ -4,6 +4,7 @@
 //!
 //! `cargo run --bin b2b`, then sign in with the password wonderland: as alice, as bob (who has
 //! the TOTP key GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ), or as sam, who works for the support.
+//! The tests have our own stand-ins for the single-page application and the authenticator.
 //! Add rate limits for passwords, as in `accounts/`, before you use this for real.
 
 pub mod auth;

@@ -1,5 +1,6 @@
 //! A backend for a single-page application (a BFF, after the IETF's "OAuth 2.0 for Browser-Based
 //! Applications"). The provider's tokens stay in the encrypted session, and the page calls `/api`.
+//! The page, and the API behind that route, are our own stand-ins.
 //!
 //! `KEY=$(openssl rand -hex 32) cargo run -p openid --bin bff`, with the variables of `main.rs`.
 //!

@@ -1,5 +1,7 @@
 //! The example `oauth2` of axum-login, ported: signs in through GitHub, and keeps the users in
 //! SQLite. `CLIENT_ID=… CLIENT_SECRET=… cargo run --bin ported_oauth2`
+//!
+//! It is tested only with our own stand-in for GitHub. For a site that goes live, see `openid/`.
 
 use std::{collections::HashMap, env};
 

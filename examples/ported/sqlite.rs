@@ -58,8 +58,14 @@ struct Credentials {
     password: String,
 }
 
+async fn take_messages(session: &Session) -> Result<String, Error> {
+    let messages = session.flash_messages().await?;
+    let texts: Vec<_> = messages.into_iter().map(|message| message.text).collect();
+    Ok(texts.join(" "))
+}
+
 async fn form(session: Session) -> Result<Markup, Error> {
-    let messages = session.flashes().await?.join(" ");
+    let messages = take_messages(&session).await?;
     Ok(html! {
         (messages)
         form method="post" {
@@ -92,7 +98,7 @@ async fn log_out(session: Session) -> Result<Redirect, Error> {
 }
 
 async fn home(session: Session, Current(user): Current<User>) -> Result<String, Error> {
-    let messages = session.flashes().await?.join(" ");
+    let messages = take_messages(&session).await?;
     Ok(format!("{messages} You are user {}.", user.id))
 }
 
