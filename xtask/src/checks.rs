@@ -13,7 +13,7 @@ use crate::links;
 use crate::process;
 use crate::reference;
 use crate::steps::{Context, Report};
-use crate::tools::ACTIONLINT;
+use crate::tools::{ACTIONLINT, PYFLAKES};
 use crate::workspace::Workspace;
 
 /// The timeout of a cold build and the tests.
@@ -55,6 +55,12 @@ pub(crate) fn lints(context: &Context) -> Report {
         Ok(build) => Report::findings(build.warnings.clone()),
         Err(why) => Report::check(Err(why)),
     }
+}
+
+pub(crate) fn python(context: &Context) -> Report {
+    let workspace = &context.workspace;
+    let lint = |pyflakes| run(Command::new(pyflakes).args(files::find(&workspace.root, "py")));
+    Report::check(PYFLAKES.ensure(workspace).and_then(lint))
 }
 
 /// Packs all public crates, and compiles each from its package, in the order in which a release

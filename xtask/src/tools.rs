@@ -99,6 +99,9 @@ pub(crate) const OPENID_SERVER: Tool = Tool {
 /// A legacy application to move in from.
 pub(crate) const DJANGO: Tool = Tool::debian("python3-django", &["django/__init__.py"]);
 
+/// Lints Python.
+pub(crate) const PYFLAKES: Tool = Tool::debian("pyflakes3", &["pyflakes3", "pyflakes"]);
+
 /// Runs the manual's JavaScript.
 pub(crate) const NODE: Tool = Tool::debian("nodejs", &["node"]);
 

@@ -5,7 +5,7 @@ use crate::tier::Tier;
 use crate::tools::{
     ACTIONLINT, AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, DJANGO, FIREFOX, HAPROXY, IP, IPTABLES,
     JOSE, KILL, MARIADB, NGINX, NODE, NODE_HTTP_PROXY, OAUTHLIB, OPENID_SERVER, OPENSSL, PGBOUNCER,
-    POSTGRES, PROMTOOL, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, VALGRIND,
+    POSTGRES, PROMTOOL, PYFLAKES, PYJWT, PYTHON_CRYPTOGRAPHY, REDIS, VALGRIND,
 };
 use crate::{
     checks, dependencies, floors, footprint, fuzz, instructions, links, mutants, newest, releases,
@@ -184,6 +184,14 @@ pub(crate) const STEPS: &[Step] = &[
         stage: Stage::Background,
         needs: &[],
         run: checks::docs,
+    },
+    Step {
+        name: "python",
+        why: "pyflakes has no warning about the tests in Python",
+        tier: Tier::Ci,
+        stage: Stage::Background,
+        needs: &[PYFLAKES],
+        run: checks::python,
     },
     Step {
         name: "footprint",
