@@ -75,7 +75,7 @@ impl History<'_> {
         Self::applicable([
             (Race::WriteDuringSignIn, is_beside_sign_in(&is_after_copy)),
             (Race::WriteBetweenSignIns, is_elsewhere),
-            (Race::WriteBeforeEnd, is_before_end),
+            (Race::WriteBeforeEnd, is_before_end && !is_elsewhere),
             (Race::TwoFirstCookies, self.any_pair(is_first_write)),
             (Race::RenewalBetweenClicks, self.any_pair(is_between_clicks)),
         ])
