@@ -180,7 +180,7 @@ impl SessionHandle {
     /// Shows the rest of the request the changed user, and returns their stamp.
     pub(super) fn take_changed_user(&self, subject: &Subject, user: User) -> Stamp {
         let stamp = Stamp::new(user.digest.clone());
-        self.state(|state| state.users.by_id.insert(subject.clone(), Ok(Some(user))));
+        self.state(|state| state.users.insert(subject, Ok(Some(user))));
         stamp
     }
 
@@ -268,7 +268,7 @@ impl SessionHandle {
             return Ok(Checked::Valid);
         };
         Ok(
-            self.state(|state| match state.users.by_id.get(&link.subject) {
+            self.state(|state| match state.users.get(link.subject.as_str()) {
                 Some(Ok(None)) => Checked::ImpersonatedUserGone,
                 _ => Checked::Valid,
             }),
@@ -391,13 +391,13 @@ impl SessionHandle {
 
     /// Calls the hook, unless this request has done so for this user.
     pub(crate) async fn user_of(&self, id: &Subject) -> Result<Option<User>, SessionError> {
-        if let Some(known) = self.state(|state| state.users.by_id.get(id).cloned()) {
+        if let Some(known) = self.state(|state| state.users.get(id.as_str()).cloned()) {
             return known;
         }
 
         let loaded = self.sessions().load_user(id).await;
         self.state(|state| {
-            state.users.by_id.insert(id.clone(), loaded.clone());
+            state.users.insert(id, loaded.clone());
             state.users.loaded_at = Some(wait::now());
         });
         loaded

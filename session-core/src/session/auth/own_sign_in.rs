@@ -48,7 +48,7 @@ impl SessionHandle {
     /// Like [`session_as`](Self::session_as), for a row that the handler has verified.
     pub(super) fn session_as_row(&self, row: &User) -> Option<Own> {
         let own = self.session_as(row.id.as_str())?;
-        let has_changed = self.state(|state| match state.users.by_id.get(row.id.as_str()) {
+        let has_changed = self.state(|state| match state.users.get(row.id.as_str()) {
             Some(Ok(Some(known))) => known.digest != row.digest,
             _ => false,
         });

@@ -81,7 +81,7 @@ impl Check {
         let is_doubtful = finding == Finding::Failed || !self.waiter.has_feed();
         match caller {
             Caller::Later if is_doubtful && finding != Finding::Interrupted => {
-                due = due.min(retry_at)
+                due = due.min(retry_at);
             }
             Caller::Later => {}
             // The store's clock may be a little behind ours, so an expiry can seem due for a while.
