@@ -9,6 +9,7 @@ use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use store_url::AnyStore;
 use store_url::session_core::{BoxError, Key, SessionError, SessionHandle, Sessions, SignIn};
 
 const SCORE: Key<u32> = Key::new("score");
@@ -30,7 +31,11 @@ async fn main() -> ExitCode {
 }
 
 pub async fn show_life(url: &str, out: &mut impl Write) -> Result<(), BoxError> {
-    let sessions = Sessions::new(store_url::open(url).await?);
+    let store = AnyStore::open(url).await?;
+    if let AnyStore::Cluster(node) = &store {
+        tokio::time::timeout(Duration::from_secs(30), node.ready()).await?;
+    }
+    let sessions = Sessions::new(store.into_shared());
 
     // A client keeps this string between its calls. It is a secret, so it is not printed.
     let mut token = None;
