@@ -144,7 +144,7 @@ impl Player<'_> {
             let (name, calls) = (due.clone(), Arc::clone(&calls));
             let provider = async move |_| {
                 let call = calls.fetch_add(1, Ordering::Relaxed) + 1;
-                tokio::time::sleep(Duration::from_millis(seed.into())).await;
+                sleep(Duration::from_millis(seed.into())).await;
                 Ok::<_, SessionError>(call)
             };
             let handler = async move |session: SessionHandle, _| {
