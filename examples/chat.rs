@@ -15,7 +15,6 @@ use session_tower::{
     BoxError, Error, Session, SessionLayer, Sessions, SignIn, SignedIn, Site, Verdict,
 };
 use tokio::sync::broadcast;
-use tokio::time::Instant;
 
 const PAGE: &str = r#"<!doctype html>
 <title>Chat</title>
@@ -78,7 +77,7 @@ async fn join(session: SignedIn, State(room): State<Room>, upgrade: WebSocketUpg
 /// Relays messages until the client leaves, or falls too far behind.
 async fn talk(mut socket: WebSocket, session: &SignedIn, room: &Room) -> Result<(), BoxError> {
     let mut lines = room.subscribe();
-    let mut next_touch = Instant::now();
+    let mut next_touch = session.sessions().now();
 
     loop {
         let text = tokio::select! {
@@ -95,9 +94,10 @@ async fn talk(mut socket: WebSocket, session: &SignedIn, room: &Room) -> Result<
         room.send(format!("User {}: {text}", session.subject()))?;
 
         // Whoever writes is not idle. An error may be an outage, so leave the closing to `ended`.
-        if Instant::now() >= next_touch {
+        let now = session.sessions().now();
+        if now >= next_touch {
             let _ = session.touch().await;
-            next_touch = Instant::now() + Duration::from_secs(60);
+            next_touch = now + Duration::from_secs(60);
         }
     }
 }
