@@ -238,5 +238,6 @@ fn glob_imports_of_several_stores_do_not_collide() {
     use store_postgres::*;
     use store_url::*;
 
+    #[expect(unused_qualifications, reason = "the path is what is tested")]
     let _: store_redis::session_core::Sessions = Sessions::new(MemoryStore::new());
 }
