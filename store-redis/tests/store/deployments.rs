@@ -94,7 +94,8 @@ async fn calls_share_the_connections_that_a_server_grants() {
 async fn a_cache_that_is_always_full_accepts_visitors() {
     let memory = ["--maxmemory", "20mb", "--maxmemory-policy", "allkeys-lru"];
     let server = RedisServer::start(&memory);
-    let filled = "for i = 1, 6000 do redis.call('SET', i, string.rep('x', 4000)) end return 'OK'";
+    let filled = "local value = string.rep('x', 4000)
+        for i = 1, 6000 do redis.call('SET', i, value) end return 'OK'";
     assert_eq!(server.ask(&["EVAL", filled, "0"]), "OK");
     let store = builder(&server)
         .allow_eviction("allkeys-lru")
