@@ -1,6 +1,6 @@
 //! Edits in one statement, alone and together.
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use session_core::store::{Record, Remember, SessionStore as _};
 use store_mysql::sqlx::{AssertSqlSafe, Connection as _, MySqlConnection, Row as _, raw_sql};
 use test_servers::MySqlServer;
@@ -48,6 +48,19 @@ async fn an_edit_needs_a_transaction_only_after_a_conflict_or_close_to_the_expir
     assert!(!add(&store, id, "c", seen.as_ref()).await);
 }
 
+/// Locks the table until all `edits` have begun. On a busy machine, the first can otherwise have
+/// its reply without ever yielding, and then the second is alone, too.
+async fn begin_together<T>(server: &MySqlServer, edits: impl Future<Output = T>) -> T {
+    let mut connection = MySqlConnection::connect(&server.url()).await.unwrap();
+    let lock = raw_sql("LOCK TABLES session_records READ");
+    lock.execute(&mut connection).await.unwrap();
+
+    let unlock = raw_sql("UNLOCK TABLES").execute(&mut connection);
+    let (output, unlocked) = join(edits, unlock).await;
+    unlocked.unwrap();
+    output
+}
+
 /// On one thread, the first edit is sent alone and the others wait for it together.
 #[tokio::test]
 async fn edits_share_a_statement_unless_one_of_them_is_outdated() {
@@ -56,14 +69,13 @@ async fn edits_share_a_statement_unless_one_of_them_is_outdated() {
     let ids = join_all((0..12).map(|_| visitor(&store, HOUR))).await;
     let copies = async || join_all(ids.iter().map(|id| live(&store, *id))).await;
     // The statement must not mix up its rows, so each session gets an entry of its own.
-    let add_to_all =
-        async |name: &str, seen: &[Option<Record>]| {
-            let edits = ids.iter().zip(seen);
-            join_all(edits.map(async |(id, seen)| {
-                add(&store, *id, &format!("{name} {id}"), seen.as_ref()).await
-            }))
-            .await
-        };
+    let add_to_all = async |name: &str, seen: &[Option<Record>]| {
+        let edits = ids.iter().zip(seen);
+        let edits = join_all(edits.map(async |(id, seen)| {
+            add(&store, *id, &format!("{name} {id}"), seen.as_ref()).await
+        }));
+        begin_together(&server, edits).await
+    };
     let counts = async || {
         join_all(["update", "insert", "rollback"].map(|kind| statements(&server, kind))).await
     };
