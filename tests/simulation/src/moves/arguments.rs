@@ -70,7 +70,7 @@ pub(crate) enum Submitted {
     Code,
 }
 
-/// What a handler does with the `Session` of tower-sessions or actix-session.
+/// A call on the `Session` of tower-sessions or actix-session.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum PeerCall {
     Write,
@@ -105,7 +105,7 @@ pub(crate) enum Purpose {
     Confirmation,
 }
 
-/// What is done with a one-time link.
+/// An action on a one-time link.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Click {
     /// A mail scanner opens a page that checks the link, and then tries to spend it.
