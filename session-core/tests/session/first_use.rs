@@ -61,3 +61,18 @@ async fn a_first_write_that_races_with_the_commit_is_stored_or_refused() {
         assert_eq!(world.read(&mut jar, "n").await == Some(n), is_accepted);
     }
 }
+
+#[tokio::test]
+async fn a_request_is_read_again_if_the_adapter_has_panicked() {
+    let world = World::new();
+    let jar = world.signed_in("alice").await;
+    let reads = AtomicU32::new(0);
+    let session = world.sessions.clone().open_lazily(move |_| {
+        assert_ne!(reads.fetch_add(1, Ordering::Relaxed), 0, "a bug");
+        (Client::default(), jar.presented())
+    });
+
+    let clone = session.clone();
+    assert!(tokio::spawn(async move { clone.id().await }).await.is_err());
+    assert_eq!(session.subject().await.unwrap().as_deref(), Some("alice"));
+}

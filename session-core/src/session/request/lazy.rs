@@ -37,11 +37,13 @@ impl Lazy {
         application: Sessions,
         read: impl Fn(&Sessions) -> (Client, Presented) + Send + Sync + 'static,
     ) -> Arc<Self> {
-        // Dropped after its one call, because it holds the headers, and a socket lives long.
+        // Dropped once it has returned, because it holds the headers, and a socket lives long.
         let read = Mutex::new(Some(read));
         let read = move |sessions: &Sessions| {
-            let read = read.lock().take();
-            read.map(|read| read(sessions)).unwrap_or_default()
+            let mut read = read.lock();
+            let request = read.as_ref().map(|read| read(sessions));
+            *read = None;
+            request.unwrap_or_default()
         };
 
         Arc::new(Lazy {

@@ -34,7 +34,8 @@ impl Sessions {
     }
 
     /// As [`Sessions::open`], but `read` is only called when the session is first used, and at most
-    /// once. It must not use the session itself. The request arrives at the time of this call.
+    /// once unless it panics. It must not use the session itself. The request arrives at the time
+    /// of this call.
     ///
     /// ```
     /// # use session_core::{Client, Sessions};
