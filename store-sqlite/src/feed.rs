@@ -88,6 +88,9 @@ impl Follower {
             if let Err(error) = &caught_up
                 && could_read
             {
+                // If the runtime has cancelled the read to shut down, this task ends here, quietly.
+                tokio::time::sleep(PERIOD).await;
+
                 let error = error.in_words();
                 tracing::warn!(%error, "the feed of sessions cannot be read; retrying");
             }
