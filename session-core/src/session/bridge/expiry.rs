@@ -37,8 +37,10 @@ impl SessionHandle {
 
         let idle = (!matches!(expiry, Expiry::At(_))).then_some(life);
         self.run_uncancellable(move |session| async move {
-            // Another call may have renewed the secret by now.
-            let live = session.loaded()?;
+            // Another call may have renewed the secret by now, or signed out.
+            let Some(live) = session.live() else {
+                return Ok(());
+            };
             session.set_idle(&live, idle).await?;
             session
                 .set_persistence(&live, expiry.outlives_browser())
@@ -46,7 +48,7 @@ impl SessionHandle {
         })
         .await?;
 
-        if idle.is_none() && life < left {
+        if idle.is_none() && life < left && self.live().is_some() {
             self.expire_in(life).await?;
         }
         Ok(())
