@@ -48,7 +48,7 @@ const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 /// It also retries while the store refuses the password or the configuration, because somebody
 /// may correct that. The reason is in the log and in
 /// [`Sessions::health`](session_core::Sessions::health). If a mistake should end the program
-/// instead, open the store first.
+/// instead, open the store first. Do so for a long migration, too: an attempt has only 65 s.
 ///
 /// Other layers can stand in front of this, or be built in `open`. Until the store is open, its
 /// [`StoreFacts`] are [provisional](StoreFacts::is_provisional). Only an `Encrypted` with

@@ -57,7 +57,7 @@ impl OriginVerdict {
                 "its header `Origin` shows that the page came over plain HTTP. Open it over HTTPS. \
                  To try the application without TLS, make the session layer with `for_site`, and \
                  give the page's address to `Site::allowing_http`. If you use \
-                 `SameOrigin::with_origins` without a site, list this origin there, too",
+                 `SameOrigin::with_origins`, list this origin there, too",
             ),
             Self::Refused(CrossOrigin::Origin) => (
                 RequestOrigin::Foreign,
