@@ -12,7 +12,7 @@ use crate::workspace::Workspace;
 use crate::{floors, process, tools};
 
 /// What cargo does not find out by itself: docs/compatibility.md tells users.
-const HELD_BACK: &str = "tokio = \">=1.39, <1.55\"\n";
+const HELD_BACK: &str = "tokio = \">=1.41, <1.55\"\n";
 
 pub(crate) fn check(context: &Context) -> Report {
     let workspace = &context.workspace;

@@ -17,7 +17,9 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tracing::Instrument as _;
 
+use super::error::SessionError;
 use super::sessions::Sessions;
+use crate::store::{ErrorKind, StoreError};
 
 /// The interval at which the standby task checks that the caller is still being polled.
 const PING_INTERVAL: Duration = Duration::from_millis(100);
@@ -43,6 +45,20 @@ impl Sessions {
     ) -> Option<T> {
         self.run_with_standby(work, MAX_PAUSE, Takeover::Finish)
             .await
+    }
+
+    /// Like [`run_to_completion`](Self::run_to_completion), but a shutdown is an error.
+    pub(crate) async fn finish_write<T: Send + 'static>(
+        &self,
+        work: BoxFuture<'static, Result<T, SessionError>>,
+    ) -> Result<T, SessionError> {
+        // Boxed, so that the futures of handlers stay small.
+        let result = Box::pin(self.run_to_completion(work)).await;
+        result.unwrap_or_else(|| {
+            // The runtime is shutting down, and the write may or may not have happened.
+            let error = StoreError::new("session", ErrorKind::Unavailable);
+            Err(error.unknown().into())
+        })
     }
 
     /// Runs `work` that must never leave its caller's task. If the caller is not polled for

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use session_core::adapter::Presented;
-use session_core::{Client, Event, EventKind, Sessions};
+use session_core::{BoxError, Client, Event, EventKind, Sessions, Subject, Users};
+use test_example::{Db, User};
 use test_intercept::Verb;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -60,6 +61,82 @@ async fn an_operation_that_is_no_longer_polled_does_not_block_the_next() {
 
     timeout(MINUTE, session.sign_out()).await.unwrap().unwrap();
     saving.await.unwrap();
+}
+
+/// Waits for a connection, and then finds nobody unless its task has a tenant.
+#[derive(Default)]
+struct TenantUsers(Db);
+
+impl Users for TenantUsers {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        sleep(Duration::from_millis(900)).await;
+        match TENANT.try_with(|_| ()) {
+            Ok(()) => self.0.load(id).await,
+            Err(_) => Ok(None),
+        }
+    }
+
+    fn id(user: &User) -> String {
+        Db::id(user)
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        Db::stamp(user)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spawned_task_leaves_the_hook_to_the_handler() {
+    let world = World::with(|builder| builder.users(TenantUsers::default()));
+    let handler = async {
+        let session = world.request(&world.signed_in("alice").await);
+        let clone = session.clone();
+        let spawned = tokio::spawn(async move { clone.subject().await });
+
+        // The database replies while the handler's task waits for its turn.
+        let mut subject = pin!(session.subject());
+        let waited = timeout(Duration::from_millis(890), &mut subject).await;
+        waited.unwrap_err();
+        sleep(Duration::from_millis(20)).await;
+
+        assert_eq!(subject.await.unwrap().unwrap(), "alice");
+        let spawned = timeout(Duration::from_millis(1), spawned).await.unwrap();
+        assert_eq!(spawned.unwrap().unwrap().unwrap(), "alice");
+    };
+    TENANT.scope(7, handler).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_spawned_task_finishes_a_load_that_is_no_longer_polled() {
+    let world = World::new();
+    let session = world.request(&world.signed_in("alice").await);
+    world.store.set_round_trip(Duration::from_millis(20));
+    let mut parked = pin!(session.subject());
+    assert!(parked.as_mut().now_or_never().is_none());
+
+    let clone = session.clone();
+    let spawned = tokio::spawn(async move { clone.subject().await });
+    let spawned = timeout(Duration::from_millis(400), spawned).await.unwrap();
+    assert_eq!(spawned.unwrap().unwrap().unwrap(), "alice");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hook_that_is_taken_from_a_slow_socket_signs_nobody_out() {
+    let world = World::with(|builder| builder.users(TenantUsers::default()));
+    let handler = async {
+        let mut jar = world.signed_in("alice").await;
+        let socket = world.request(&jar);
+        for _message in 0..12 {
+            socket.ended().now_or_never();
+            sleep(Duration::from_secs(5)).await;
+        }
+
+        assert_eq!(socket.subject().await.unwrap().unwrap(), "alice");
+        assert_eq!(world.who(&mut jar).await.unwrap(), "alice");
+    };
+    TENANT.scope(7, handler).await;
 }
 
 async fn with_an_expired_session() -> World {

@@ -1,9 +1,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use session_core::adapter::bridge::{Expiry, Mirror, Settings};
 use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, Presented};
 use session_core::{EventKind, ManualClock, Sessions, Timeouts, TokenFormat, Verdict};
 use test_intercept::{Fault, Verb};
+use tokio::time::sleep;
 
 use crate::support::{Jar, World, assert_fails};
 
@@ -371,5 +373,32 @@ async fn only_a_failed_commit_discards_edits() {
             session.get("n").await.unwrap(),
             world.read(&mut jar, "n").await
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_two_overlapping_reloads_the_later_one_wins() {
+    let round_trip = Duration::from_secs(1);
+    for later_round_trip in [round_trip, Duration::ZERO] {
+        let world = World::new();
+        let mut jar = world.visitor_with("n", 1).await;
+        let settings = Settings::new(Expiry::OnInactivity(Duration::from_secs(3600)));
+        let mirror = Mirror::open(world.request(&jar), Arc::new(settings));
+        let mirror = mirror.await.unwrap();
+        mirror.load().await.unwrap();
+        world.write(&mut jar, "n", 2).await;
+
+        world.store.set_round_trip(round_trip);
+        let write_and_reload = async {
+            // The older load's reply is on its way.
+            sleep(round_trip * 3 / 4).await;
+            world.store.set_round_trip(Duration::ZERO);
+            world.write(&mut jar, "n", 3).await;
+            world.store.set_round_trip(later_round_trip);
+            mirror.load().await
+        };
+
+        tokio::try_join!(mirror.load(), write_and_reload).unwrap();
+        assert_eq!(mirror.snapshot()["n"], "3");
     }
 }

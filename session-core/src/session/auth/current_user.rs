@@ -194,7 +194,8 @@ impl SessionHandle {
         }
 
         let check = self.clone().check_once().boxed();
-        self.opened().loading.run(check).await
+        let timer = |after| self.sessions().timer(after);
+        self.opened().loading.run(check, timer).await
     }
 
     /// Like [`authenticate`](Self::authenticate), but trusts nothing that was loaded earlier: the
@@ -321,6 +322,7 @@ impl SessionHandle {
         match Stamp::digest_of(record) {
             Some(stored) if stored == user.digest => Ok(Checked::Valid),
             Some(stored) => self.check_changed_stamp(id, &owner, stored, user).await,
+            None if self.state(|state| state.users.is_dry_run) => Ok(Checked::Valid),
             None => {
                 // The session takes its first stamp. If that fails, the next request tries again.
                 let unchanged = Change::new().guarded_by(record.revision());
@@ -376,8 +378,15 @@ impl SessionHandle {
         record: &Record,
         cause: EndCause,
     ) -> Result<Checked, SessionError> {
-        // Boxed, because it is rare, and would make the future of every check larger.
-        Box::pin(self.sessions().end_chain(id, record, cause)).await?;
+        if self.state(|state| state.users.is_dry_run) {
+            return Ok(Checked::Ended);
+        }
+
+        // A socket drops its check when it is notified of this very end. Observers must still hear
+        // of it, and the session's children must still end.
+        let (sessions, record) = (self.sessions().clone(), record.clone());
+        let end = async move { Ok(sessions.end_chain(id, &record, cause).await?) };
+        self.sessions().finish_write(end.boxed()).await?;
         Ok(Checked::Ended)
     }
 

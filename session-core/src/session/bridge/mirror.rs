@@ -23,7 +23,7 @@ use crate::session::auth::sign_in_options::SignIn;
 use crate::session::error::SessionError;
 use crate::session::observe::log::TARGET;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::VisitorExpiry;
+use crate::session::request::state::{State, VisitorExpiry};
 use crate::session::request::verdict::{Status, Verdict};
 use crate::session::stored::entry::writable;
 use crate::store::Change;
@@ -134,9 +134,10 @@ impl Mirror {
             state.live().filter(|_| is_due).cloned()
         });
         if let Some(live) = live {
+            let tick = session.state(State::tick);
             let fresh = Box::pin(session.fresh_record(&live)).await?;
             session.state(|state| match fresh {
-                Some(record) => state.refresh_unless_overtaken(&live, record),
+                Some(record) => state.refresh_unless_overtaken(tick, live.id, record),
                 // It was this request that revoked the secret.
                 None if state.live().is_some_and(|now| now.secret != live.secret) => {}
                 None => state.mark_ended(live.id),

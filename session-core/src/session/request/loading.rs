@@ -1,38 +1,126 @@
 //! One load at a time for each request.
 //!
 //! A plain lock would deadlock if its holder is no longer polled, as in a branch of `select!` or an
-//! item of `buffered`. So whoever has to wait for a load polls it.
+//! item of `buffered`. So whoever has to wait for a load polls it. For another task that is a last
+//! resort, because `Users::load` may need its caller's context.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, WeakShared};
+use futures_util::future::{BoxFuture, Shared, WeakShared};
+use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::task;
+use tokio::time::Sleep;
 
 use crate::session::error::SessionError;
 
+/// The time for which a load's caller may ignore a wakeup before other tasks poll the load.
+const MAX_PAUSE: Duration = Duration::from_millis(200);
+
 type Load = BoxFuture<'static, Result<(), SessionError>>;
 
-/// The load in progress. It is cancelled if all who wait for it are dropped.
+/// The load in progress. It is cancelled if all who poll it are dropped.
 #[derive(Debug, Default)]
-pub(crate) struct Loading(Mutex<Option<WeakShared<Load>>>);
+pub(crate) struct Loading(Mutex<Option<Arc<Call>>>);
 
 impl Loading {
     /// Runs `load` once no other load is in progress.
-    pub(crate) async fn run(&self, load: Load) -> Result<(), SessionError> {
+    pub(crate) async fn run(
+        &self,
+        load: Load,
+        timer: impl Fn(Duration) -> Option<Sleep>,
+    ) -> Result<(), SessionError> {
         let load = load.shared();
-        loop {
-            let earlier = {
-                let mut current = self.0.lock();
-                match current.as_ref().and_then(WeakShared::upgrade) {
-                    Some(earlier) if earlier.peek().is_none() => earlier,
-                    _ => {
-                        *current = load.downgrade();
-                        break;
-                    }
-                }
-            };
-            // Its own caller gets the error.
-            let _ = earlier.await;
+        let call = Arc::new(Call::new(&load));
+        let _permit = call.done.try_acquire();
+        // Dropped before the permit, so that nobody takes over a load that is being cancelled.
+        let mut load = load;
+
+        while let Err(earlier) = self.try_begin(&call) {
+            // Boxed, because it is rare, and would make the future of every call larger.
+            Box::pin(earlier.finish(&timer)).await;
         }
-        load.await
+
+        let loaded = poll_fn(|context| {
+            call.waker.register(context.waker());
+            call.polls.fetch_add(1, Ordering::Relaxed);
+            load.poll_unpin(context)
+        })
+        .await;
+
+        // A socket would keep the memory of its handler's task alive through the waker.
+        self.0.lock().take_if(|it| Arc::ptr_eq(it, &call));
+        loaded
+    }
+
+    /// Gives `call` its turn, or returns the one that has it.
+    fn try_begin(&self, call: &Arc<Call>) -> Result<(), Arc<Call>> {
+        let mut current = self.0.lock();
+        if let Some(earlier) = current.as_ref().filter(|it| it.unfinished().is_some()) {
+            return Err(Arc::clone(earlier));
+        }
+        *current = Some(Arc::clone(call));
+        Ok(())
+    }
+}
+
+/// A call of [`Loading::run`], as those who wait for it see it.
+#[derive(Debug)]
+struct Call {
+    load: Option<WeakShared<Load>>,
+    task: Option<task::Id>,
+    waker: AtomicWaker,
+    polls: AtomicUsize,
+    /// Has a permit once the call has returned or was dropped.
+    done: Semaphore,
+}
+
+impl Call {
+    fn new(load: &Shared<Load>) -> Self {
+        Self {
+            load: load.downgrade(),
+            task: task::try_id(),
+            waker: AtomicWaker::new(),
+            polls: AtomicUsize::new(0),
+            done: Semaphore::new(1),
+        }
+    }
+
+    fn unfinished(&self) -> Option<Shared<Load>> {
+        let load = self.load.as_ref()?.upgrade();
+        load.filter(|load| load.peek().is_none())
+    }
+
+    /// Waits until the load is done or cancelled. Only its own caller gets its error.
+    async fn finish(&self, timer: impl Fn(Duration) -> Option<Sleep>) {
+        if self.task != task::try_id() {
+            tokio::select! {
+                biased;
+                _ = self.done.acquire() => {}
+                () = self.parked(timer) => {}
+            }
+        }
+
+        if let Some(load) = self.unfinished() {
+            let _ = load.await;
+        }
+    }
+
+    /// Waits until the call is no longer polled. Without timers, it returns at once.
+    async fn parked(&self, timer: impl Fn(Duration) -> Option<Sleep>) {
+        while let Some(pause) = timer(MAX_PAUSE) {
+            let polls = self.polls.load(Ordering::Relaxed);
+            self.waker.wake();
+            pause.await;
+
+            if self.polls.load(Ordering::Relaxed) == polls {
+                return;
+            }
+        }
     }
 }

@@ -3,6 +3,7 @@
 //! The gate is `stored/gate.rs`. These loads go to the *source*: the store itself, not a cache.
 
 use super::handle::SessionHandle;
+use super::state::State;
 use super::verdict::Status;
 use crate::session::error::SessionError;
 use crate::session::stored::gate::Credential;
@@ -44,6 +45,7 @@ impl SessionHandle {
     /// Loads the current state of the session from the source. Fails with [`SessionError::Ended`]
     /// if the request's credential no longer opens it.
     pub(crate) async fn reload(&self) -> Result<Live, SessionError> {
+        let tick = self.state(State::tick);
         let live = self.loaded()?;
         let loaded = self.load_again(&live).await?;
 
@@ -54,7 +56,7 @@ impl SessionHandle {
 
         match loaded {
             Loaded::Usable(current) => {
-                self.state(|state| state.refresh_unless_overtaken(&live, current.record));
+                self.state(|state| state.refresh_unless_overtaken(tick, live.id, current.record));
                 self.loaded()
             }
             // The state stays: a renewal by this very request may still be in progress.

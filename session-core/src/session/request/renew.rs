@@ -187,7 +187,7 @@ impl SessionHandle {
             // Too few replicas are no error here: its response could not carry the new tokens.
             let Renewed { record, .. } = self.revoke(&newest, change, secret).await?;
             self.state(|state| {
-                state.status = Status::Live(Live::without_cookie(live.id, record));
+                state.replace(Live::without_cookie(live.id, record));
                 state.leaves_tokens_valid = false;
             });
         }
