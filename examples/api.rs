@@ -1,6 +1,9 @@
 //! A JSON API for a page of another origin, such as a single-page application: `app.example.com`
 //! calls `api.example.com`. `cargo run --bin api`
 //!
+//! Sign in: `curl -c jar --json '{"user":"alice","password":"wonderland"}' 127.0.0.1:3000/sign-in`
+//! Ask who you are: `curl -b jar 127.0.0.1:3000/me`
+//!
 //! The page is not included: the test has our own stand-in for it, and for the browser.
 //!
 //! In a package of your own: `cargo add tower-http --features cors`

@@ -1,6 +1,8 @@
 //! Notes that are unreadable in the database.
 //! `KEY=$(openssl rand -hex 32) cargo run --bin encrypted`
 //!
+//! A new key cannot read the old notes: start it again with the same key, or delete `notes.db*`.
+//!
 //! In a package of your own, it needs `store-layers` with the feature `encryption`, and
 //! `store-sqlite`.
 

@@ -3,6 +3,7 @@
 //!
 //! Sign in: `curl -c jar -X POST http://127.0.0.1:3000/enter`
 //! Watch: `curl -N -b jar http://127.0.0.1:3000/dashboard`
+//! Sign out: `curl -b jar -X POST http://127.0.0.1:3000/leave`
 //!
 //! In a package of your own: `cargo add futures-util`
 

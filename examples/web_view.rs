@@ -1,6 +1,9 @@
 //! A phone opens a page of the shop in a web view: a one-time link signs it in.
 //! `SECRET=$(openssl rand -hex 32) cargo run --bin web_view`
 //!
+//! Sign in: `curl -d user=alice http://127.0.0.1:3000/sign-in`
+//! Get a link, and open it within a minute: `curl -d refresh_token=… http://127.0.0.1:3000/link`
+//!
 //! It is tested only with our own stand-ins for the phone and its web view.
 
 use std::time::Duration;

@@ -1,6 +1,8 @@
 //! The example `oauth2` of axum-login, ported: signs in through GitHub, and keeps the users in
 //! SQLite. `CLIENT_ID=… CLIENT_SECRET=… cargo run --bin ported_oauth2`
 //!
+//! Register an OAuth app at GitHub, with the callback URL `http://127.0.0.1:3000/oauth/callback`.
+//!
 //! It is tested only with our own stand-in for GitHub. For a site that goes live, see `openid/`.
 
 use std::{collections::HashMap, env};
