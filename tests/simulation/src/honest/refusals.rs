@@ -10,6 +10,9 @@ use super::trace::{Exchange, Outcome, Trace};
 /// The time for which a session may be unavailable after its change of password has failed.
 const PASSWORD_CHANGE: Duration = Duration::from_secs(30);
 
+/// The attempts that a sign-in gets at its second factor.
+const ATTEMPTS: usize = 5;
+
 impl History<'_> {
     /// Returns `true` if a response is right as it is, and needs no excuse.
     pub(super) fn is_due(self, trace: &Trace, exchange: &Exchange) -> bool {
@@ -31,6 +34,9 @@ impl History<'_> {
         }
         if exchange.outcome.is_refused_as("limit-reached") {
             return Vec::from_iter(self.why_full().filter(|_| !self.limit_evicts()));
+        }
+        if exchange.outcome.is_refused_as("too-many-attempts") {
+            return Self::applicable([(Excuse::E29, self.has_lost_all_attempts(trace, exchange))]);
         }
         if !is_about_session(exchange) {
             return Vec::new();
@@ -73,6 +79,16 @@ impl History<'_> {
     fn is_changing_password(self, exchange: &Exchange) -> bool {
         self.exchanges()
             .any(|other| is_password_change(other) && other.overlaps(exchange))
+    }
+
+    /// A guess has to be counted before it is checked, and the store may fail after that.
+    fn has_lost_all_attempts(self, trace: &Trace, exchange: &Exchange) -> bool {
+        let lost = self.exchanges().filter(|other| {
+            other.page == Page::Of(Action::SignInWithCode)
+                && other.has_failed()
+                && (trace.began..exchange.answered).contains(&other.arrived)
+        });
+        lost.count() >= ATTEMPTS
     }
 
     fn has_change_just_failed(self, exchange: &Exchange) -> bool {
