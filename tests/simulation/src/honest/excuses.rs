@@ -137,6 +137,7 @@ impl<'a> History<'a> {
             (Excuse::E14, any(has_failed_after_new_password)),
             (Excuse::E26, self.has_lost_credentials()),
             (Excuse::E29, any(has_code_failed)),
+            (Excuse::E35, any(is_refused_for_unread_session)),
             (Excuse::E51, self.has_failed_too_late()),
         ]);
         excuses.extend(self.refusal_by_limit());
@@ -334,8 +335,10 @@ impl<'a> History<'a> {
 
         self.visits().any(|trace| {
             let symptom = trace.outage.map(|outage| outage.symptom);
-            matches!(symptom, Some(Symptom::LosesReply | Symptom::Stalls))
-                && trace.exchanges.iter().any(is_case)
+            let is_unknown = matches!(symptom, Some(Symptom::LosesReply | Symptom::Stalls));
+            // An app's handler signs in and then issues tokens, so any outage can come in between.
+            let has_two_calls = self.device.has_tokens() && trace.visit.action == Action::SignIn;
+            (is_unknown || has_two_calls) && trace.exchanges.iter().any(is_case)
         })
     }
 
@@ -446,4 +449,9 @@ fn could_not_read(trace: &Trace) -> bool {
     matches!(trace.visit.action, Action::SignIn | Action::SignInWithCode)
         && trace.outage.is_some_and(|outage| !outage.spares_reads)
         && trace.exchanges.iter().any(went_on)
+}
+
+/// The first step has left behind a session that it could not read, which still takes a place.
+fn is_refused_for_unread_session(trace: &Trace) -> bool {
+    could_not_read(trace) && trace.is_refused_as("limit-reached")
 }
