@@ -384,7 +384,8 @@ impl SessionHandle {
 
         // A socket drops its check when it is notified of this very end. Observers must still hear
         // of it, and the session's children must still end.
-        let (sessions, record) = (self.sessions().clone(), record.clone());
+        let sessions = self.sessions().clone();
+        let record = record.clone();
         let end = async move { Ok(sessions.end_chain(id, &record, cause).await?) };
         self.sessions().finish_write(end.boxed()).await?;
         Ok(Checked::Ended)

@@ -54,14 +54,14 @@ impl Loading {
         .await;
 
         // A socket would keep the memory of its handler's task alive through the waker.
-        self.0.lock().take_if(|it| Arc::ptr_eq(it, &call));
+        self.0.lock().take_if(|current| Arc::ptr_eq(current, &call));
         loaded
     }
 
     /// Gives `call` its turn, or returns the one that has it.
     fn try_begin(&self, call: &Arc<Call>) -> Result<(), Arc<Call>> {
         let mut current = self.0.lock();
-        if let Some(earlier) = current.as_ref().filter(|it| it.unfinished().is_some()) {
+        if let Some(earlier) = current.as_ref().filter(|call| call.unfinished().is_some()) {
             return Err(Arc::clone(earlier));
         }
         *current = Some(Arc::clone(call));
@@ -76,7 +76,7 @@ struct Call {
     task: Option<task::Id>,
     waker: AtomicWaker,
     polls: AtomicUsize,
-    /// Has a permit once the call has returned or was dropped.
+    /// The signal that the call has returned or was dropped, which frees its only permit.
     done: Semaphore,
 }
 
