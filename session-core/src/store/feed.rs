@@ -85,7 +85,10 @@ impl FeedPublisher {
     #[must_use]
     pub fn subscribe(&self) -> Feed {
         self.0.exist.store(true, Ordering::SeqCst);
-        Feed(Source::One(self.0.sender.subscribe()))
+        Feed {
+            source: Source::One(self.0.sender.subscribe()),
+            was_down: false,
+        }
     }
 
     pub(super) fn has_readers(&self) -> bool {
@@ -107,7 +110,11 @@ pub fn is_news(change: &Change, before: &Record, after: &Record) -> bool {
 /// The receiving side of a feed.
 #[derive(Debug)]
 #[doc(alias("subscription", "notifications"))]
-pub struct Feed(Source);
+pub struct Feed {
+    source: Source,
+    /// Set if the store was not listening when this reader subscribed. A gap follows once it is.
+    pub(crate) was_down: bool,
+}
 
 #[derive(Debug)]
 enum Source {
@@ -131,15 +138,18 @@ impl Feed {
     /// Merges two feeds. An [`Echo`](FeedItem::Echo) comes out once both feeds returned it.
     #[must_use]
     pub fn merged(first: Self, second: Self) -> Self {
-        Self(Source::Two(Box::new(Merged {
-            feeds: [first, second],
-            halves: VecDeque::new(),
-        })))
+        Self {
+            was_down: first.was_down || second.was_down,
+            source: Source::Two(Box::new(Merged {
+                feeds: [first, second],
+                halves: VecDeque::new(),
+            })),
+        }
     }
 
     /// Waits for the next item. Returns `None` once the store is gone.
     pub async fn next(&mut self) -> Option<FeedItem> {
-        match &mut self.0 {
+        match &mut self.source {
             Source::One(feed) => match feed.recv().await {
                 Ok(item) => Some(item),
                 Err(broadcast::error::RecvError::Lagged(_)) => Some(FeedItem::Gap),

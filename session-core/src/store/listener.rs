@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::mem;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -66,6 +67,7 @@ pub struct Listener<C> {
 struct Shared<C> {
     channel: C,
     publisher: FeedPublisher,
+    is_connected: AtomicBool,
     /// Marked as changed by every use of the listener, which restarts the idle timeout.
     state: watch::Sender<State>,
 }
@@ -91,6 +93,7 @@ impl<C: Channel> Listener<C> {
         let shared = Arc::new(Shared {
             channel,
             publisher: FeedPublisher::new(C::CAPACITY),
+            is_connected: AtomicBool::new(true),
             state: watch::Sender::new(State::Listening),
         });
 
@@ -99,7 +102,7 @@ impl<C: Channel> Listener<C> {
             move || {
                 if first.is_none() {
                     // The task moves to another runtime, and loses its connection.
-                    shared.publisher.send(FeedItem::Gap);
+                    shared.set_connected(false);
                     shared.state.send_replace(State::Resuming);
                 }
                 Arc::clone(&shared).run(first.take())
@@ -118,7 +121,8 @@ impl<C: Channel> Listener<C> {
     #[must_use]
     pub fn subscribe(&self) -> Feed {
         self.task.ensure_running();
-        let feed = self.shared.publisher.subscribe();
+        let mut feed = self.shared.publisher.subscribe();
+        feed.was_down = !self.shared.is_connected.load(Ordering::SeqCst);
         self.shared.wake();
         feed
     }
@@ -145,7 +149,7 @@ impl<C: Channel> Shared<C> {
         loop {
             tokio::select! {
                 () = self.listen(first.take()) => {}
-                () = self.becomes_idle() => {}
+                () = self.becomes_idle() => self.set_connected(false),
             }
             tokio::select! {
                 _ = self.channel.while_idle() => {}
@@ -162,10 +166,15 @@ impl<C: Channel> Shared<C> {
                 None => self.reconnect().await,
             };
             self.channel.receive(subscription, &self.publisher).await;
-
-            // Makes caches drop their copies while nothing is received.
-            self.publisher.send(FeedItem::Gap);
+            self.set_connected(false);
         }
+    }
+
+    /// Records the change, and then sends a gap. After a loss, it makes caches drop their copies.
+    /// After a reconnect, it stands for the notifications that were missed.
+    fn set_connected(&self, is_connected: bool) {
+        self.is_connected.store(is_connected, Ordering::SeqCst);
+        self.publisher.send(FeedItem::Gap);
     }
 
     async fn reconnect(&self) -> C::Subscription {
@@ -180,8 +189,7 @@ impl<C: Channel> Shared<C> {
             sleep(C::RETRY_PAUSE).await;
         };
 
-        // Stands for the notifications that were missed.
-        self.publisher.send(FeedItem::Gap);
+        self.set_connected(true);
         self.state
             .send_if_modified(|state| mem::replace(state, State::Listening) != State::Listening);
         subscription

@@ -78,7 +78,7 @@ impl Check {
         };
         due = due.min(self.plan.next_poll);
 
-        let is_doubtful = finding == Finding::Failed || !self.waiter.has_feed();
+        let is_doubtful = finding == Finding::Failed || !self.waiter.has_working_feed;
         match caller {
             Caller::Later if is_doubtful && finding != Finding::Interrupted => {
                 due = due.min(retry_at);
