@@ -47,7 +47,7 @@ pub fn app(sessions: Sessions, site: &Site) -> Router {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
-    let key = EncryptionKey::parse(&std::env::var("KEY")?)?;
+    let key = EncryptionKey::parse(&std::env::var("KEY").or(Err("KEY is not set"))?)?;
     let store = encrypted(SqliteStore::open("notes.db").await?, key);
 
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;

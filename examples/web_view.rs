@@ -83,7 +83,7 @@ pub fn app(sessions: Sessions, site: &Site, secret: Secret) -> Result<Router, In
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
-    let secret = Secret::parse(&std::env::var("SECRET")?)?;
+    let secret = Secret::parse(&std::env::var("SECRET").or(Err("SECRET is not set"))?)?;
     let sessions = Sessions::new(store_memory::MemoryStore::new());
     let app = app(sessions, &site, secret)?;
 

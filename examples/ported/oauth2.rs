@@ -180,8 +180,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let site = Site::from_env()?;
     let github = App {
         users: users("app.db").await?,
-        client_id: env::var("CLIENT_ID")?,
-        client_secret: env::var("CLIENT_SECRET")?,
+        client_id: env::var("CLIENT_ID").or(Err("CLIENT_ID is not set"))?,
+        client_secret: env::var("CLIENT_SECRET").or(Err("CLIENT_SECRET is not set"))?,
         pages: "https://github.com/login/oauth".into(),
         api: "https://api.github.com".into(),
     };
