@@ -40,7 +40,7 @@ struct Options {
     /// growth or waiters; everything but the last two by default
     #[arg(default_value = "")]
     filter: String,
-    /// Runs a short version, for a first impression
+    /// Runs a short version, for a first impression. The benchmark `waiters` has no short form
     #[arg(long)]
     quick: bool,
     /// Counts the processor time of this process instead of the time on the clock, for stores on a

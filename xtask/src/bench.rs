@@ -19,7 +19,7 @@ pub(crate) struct Options {
     /// growth, waiters; without it everything but the last two. A part can list several:
     /// redis,postgres/load
     filter: Option<String>,
-    /// A short form, for a look
+    /// A short form, for a look. The benchmark `waiters` has no short form
     #[arg(long)]
     quick: bool,
     /// Counts processor time instead of the time on the clock, for a machine that is busy with
