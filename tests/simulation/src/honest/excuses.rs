@@ -10,7 +10,6 @@ use super::races::Race;
 use super::trace::{Effect, Exchange, Outcome, Trace};
 use super::{Action, Device};
 use crate::setup::{Feature, MINUTE, Setup};
-use crate::world::Symptom;
 
 /// The idle timeout, less the tenth by which a use may go unrecorded.
 const IDLE: Duration = MINUTE.saturating_mul(27);
@@ -93,7 +92,8 @@ impl<'a> History<'a> {
             (Excuse::OwnWish, history.visits().any(starts_empty)),
             (Excuse::E35, history.visits().any(could_not_read)),
         ]);
-        excuses.extend(history.excuses_of_visitor());
+        // A visitor's session is nobody's, so neither other devices nor the limit can end it.
+        excuses.extend(history.missed_credentials());
         if let Some(admitted) = self.first_admitted() {
             let since = admitted.max(write.began);
             let of_user = Self { since, ..self };
@@ -110,13 +110,10 @@ impl<'a> History<'a> {
 
     /// A device that never got its new credential presents the old one, as a thief would.
     pub(super) fn excuses_for_theft(self) -> Vec<Excuse> {
-        let mut excuses = self.excuses_with_races();
-        excuses.retain(|excuse| {
-            matches!(
-                excuse,
-                Excuse::E26 | Excuse::E51 | Excuse::E52(Race::OlderCookieLast)
-            )
-        });
+        let mut excuses = self.missed_credentials();
+        if self.races_for_cookie().contains(&Race::OlderCookieLast) {
+            excuses.push(Excuse::E52(Race::OlderCookieLast));
+        }
         excuses
     }
 
@@ -144,11 +141,17 @@ impl<'a> History<'a> {
         excuses
     }
 
-    /// A visitor's session is nobody's, so neither other devices nor the limit can end it.
-    fn excuses_of_visitor(self) -> Vec<Excuse> {
+    /// The device's credentials were revoked, and no new ones reached it. Evictions do not count.
+    fn missed_credentials(self) -> Vec<Excuse> {
+        let setup = &Setup {
+            limit: None,
+            ..self.setup.clone()
+        };
+        let unlimited = History { setup, ..self };
+
         Self::applicable([
-            (Excuse::E26, self.has_lost_credentials()),
-            (Excuse::E51, self.has_failed_too_late()),
+            (Excuse::E26, unlimited.has_lost_credentials()),
+            (Excuse::E51, unlimited.has_failed_too_late()),
         ])
     }
 
@@ -334,11 +337,13 @@ impl<'a> History<'a> {
         };
 
         self.visits().any(|trace| {
-            let symptom = trace.outage.map(|outage| outage.symptom);
-            let is_unknown = matches!(symptom, Some(Symptom::LosesReply | Symptom::Stalls));
             // An app's handler signs in and then issues tokens, so any outage can come in between.
+            // That does not excuse losing the session of a later attempt.
             let has_two_calls = self.device.has_tokens() && trace.visit.action == Action::SignIn;
-            (is_unknown || has_two_calls) && trace.exchanges.iter().any(is_case)
+            let may_have_written = |exchange: &&Exchange| {
+                trace.met_unknown_writes() || has_two_calls && exchange.answered >= self.since
+            };
+            trace.exchanges.iter().filter(may_have_written).any(is_case)
         })
     }
 
@@ -437,14 +442,20 @@ fn has_failed_after_new_password(trace: &Trace) -> bool {
 }
 
 fn has_code_failed(trace: &Trace) -> bool {
-    trace.visit.action == Action::SignInWithCode
-        && trace.has_failed()
+    let is_failed_code = |exchange: &Exchange| {
+        exchange.page == Page::Of(Action::SignInWithCode) && exchange.has_failed()
+    };
+
+    trace.exchanges.iter().any(is_failed_code)
         && trace.outcome != Outcome::Done
+        && (trace.met_unknown_writes() || trace.is_refused_as("too-many-attempts"))
 }
 
 /// Only a handler that leaves it to the sign-in to load the session goes on after a failed read.
 fn could_not_read(trace: &Trace) -> bool {
-    let went_on = |it: &Exchange| it.met_outage && it.effect == Effect::Replaces;
+    let went_on = |exchange: &Exchange| {
+        exchange.page.takes_password() && exchange.met_outage && exchange.effect == Effect::Replaces
+    };
 
     matches!(trace.visit.action, Action::SignIn | Action::SignInWithCode)
         && trace.outage.is_some_and(|outage| !outage.spares_reads)

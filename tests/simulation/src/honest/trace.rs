@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::handlers::{Log, Page};
 use super::{Action, Visit};
-use crate::world::Outage;
+use crate::world::{Outage, Symptom};
 
 /// The course of a visit.
 pub(super) struct Trace {
@@ -36,6 +36,12 @@ impl Trace {
     /// Returns `true` if the store was not healthy, or the response was lost.
     pub(super) const fn met_failure(&self) -> bool {
         self.outage.is_some() || self.visit.is_lost
+    }
+
+    /// Returns `true` if a write may have taken effect although its caller got an error.
+    pub(super) fn met_unknown_writes(&self) -> bool {
+        let symptom = self.outage.map(|outage| outage.symptom);
+        matches!(symptom, Some(Symptom::LosesReply | Symptom::Stalls))
     }
 
     /// Returns `true` if a response had a new cookie or new tokens.

@@ -38,6 +38,9 @@ impl Player<'_> {
                     && let Some(s) = reply.opened
                 {
                     let happens = self.expect_page("a renewal", &reply)?;
+                    if reply.outcome == Outcome::Done {
+                        ensure!(reply.cookie.is_some(), "a renewal gives no new string");
+                    }
                     self.model
                         .revoke_credentials(s, reply.cookie, happens, "renew");
                 }
@@ -48,6 +51,10 @@ impl Player<'_> {
                     .await?
                 {
                     let happens = self.expect_page("a sign-out", &reply)?;
+                    if reply.outcome == Outcome::Done {
+                        let string = self.client(PROGRAM).credential;
+                        ensure!(string.is_none(), "a sign-out leaves its string");
+                    }
                     self.signed_out(&reply, happens);
                 }
             }
