@@ -103,23 +103,24 @@ impl<'a> History<'a> {
 
         // A race for the cookie signs the user out, so it must have come before their last sign-in.
         let mut races = history.races_for_entry(write);
-        races.extend(history.until_sign_in().races_for_cookie());
+        races.extend(history.until_sign_in().races_for_credential());
         excuses.extend(races.into_iter().map(Excuse::E52));
         excuses
     }
 
     /// A device that never got its new credential presents the old one, as a thief would.
     pub(super) fn excuses_for_theft(self) -> Vec<Excuse> {
+        let mut races = self.races_for_credential();
+        races.retain(|race| matches!(race, Race::OlderCookieLast | Race::OlderTokenLast));
+
         let mut excuses = self.missed_credentials();
-        if self.races_for_cookie().contains(&Race::OlderCookieLast) {
-            excuses.push(Excuse::E52(Race::OlderCookieLast));
-        }
+        excuses.extend(races.into_iter().map(Excuse::E52));
         excuses
     }
 
     pub(super) fn excuses_with_races(self) -> Vec<Excuse> {
         let mut excuses = self.excuses();
-        excuses.extend(self.races_for_cookie().into_iter().map(Excuse::E52));
+        excuses.extend(self.races_for_credential().into_iter().map(Excuse::E52));
         excuses
     }
 

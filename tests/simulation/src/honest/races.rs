@@ -1,4 +1,4 @@
-//! E52: the races between two tabs of one browser, one by one.
+//! E52: the races between the requests of one browser or app, one by one.
 
 use super::Action;
 use super::excuses::History;
@@ -19,6 +19,8 @@ pub(super) enum Race {
     RenewalBetweenClicks,
     /// A cookie was renewed before a form could prevent it, and arrives after the form's.
     OlderCookieLast,
+    /// An app refreshes without a lock, and a late response brings a token that it has since spent.
+    OlderTokenLast,
     /// Of two sign-ins, one ends the session of the other, whose cookie the browser keeps.
     CrossingSignIns,
     /// A handler signs its user out and is refused the sign-in, after another tab has signed in.
@@ -32,10 +34,11 @@ pub(super) enum Race {
 struct Tab<'a>(&'a Trace, &'a Exchange);
 
 impl History<'_> {
-    /// The races in which the browser may have lost its cookie, since the time in question.
-    pub(super) fn races_for_cookie(&self) -> Vec<Race> {
+    /// The races in which the device may have lost its credential, since the time in question.
+    pub(super) fn races_for_credential(&self) -> Vec<Race> {
         let races = [
             (Race::OlderCookieLast, self.any_pair(is_older_cookie_last)),
+            (Race::OlderTokenLast, self.is_older_token_last()),
             (Race::CrossingSignIns, self.have_sign_ins_crossed()),
             (Race::RemovalLast, self.any_pair(is_removal_last)),
         ];
@@ -99,6 +102,22 @@ impl History<'_> {
                 && (has_new_password || is_twice && third.cookie != sign_in.cookie)
         };
         sign_in.arrived <= write.answered && self.exchanges().any(ends_session)
+    }
+
+    /// Returns `true` if the app has got a token and spent it while another refresh was under way.
+    fn is_older_token_last(&self) -> bool {
+        let refreshes = || {
+            self.exchanges().filter(|exchange| {
+                exchange.page == Page::Of(Action::Refresh) && exchange.outcome == Outcome::Done
+            })
+        };
+
+        refreshes().any(|late| {
+            let overtakes =
+                |other: &&Exchange| other.overlaps(late) && other.received <= late.received;
+            let others = || refreshes().filter(overtakes);
+            others().any(|first| others().any(|second| first.received < second.sent))
+        })
     }
 
     fn have_sign_ins_crossed(&self) -> bool {
