@@ -101,7 +101,7 @@ impl<'a> History<'a> {
             excuses.extend(of_user.eviction());
         }
 
-        // A race for the cookie signs the user out, so it must have come before their last sign-in.
+        // A race for the credential signs the user out, so it must precede their last sign-in.
         let mut races = history.races_for_entry(write);
         races.extend(history.until_sign_in().races_for_credential());
         excuses.extend(races.into_iter().map(Excuse::E52));

@@ -116,7 +116,11 @@ impl History<'_> {
             let overtakes =
                 |other: &&Exchange| other.overlaps(late) && other.received <= late.received;
             let others = || refreshes().filter(overtakes);
-            others().any(|first| others().any(|second| first.received < second.sent))
+
+            // The server has no excuse for a token that was spent before the request arrived.
+            others()
+                .filter(|second| late.arrived <= second.answered)
+                .any(|second| others().any(|first| first.received < second.sent))
         })
     }
 
