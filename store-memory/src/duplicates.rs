@@ -33,8 +33,12 @@ pub(crate) fn register(store: &Arc<Stripes>) {
     }
 }
 
-/// Logs, once for a set of stores, that a session which is not in `store` is in another one. Ids
-/// are random, so a client must have brought the cookie of one store to the other.
+/// Logs, once for a set of stores, that a session which is not in `store` is in another one.
+/// Usually a client has brought the cookie of one store to the other. Draining one memory store
+/// into another causes it, too.
+///
+/// Reserved records do not count. Some have the same id in every store, such as the record of a
+/// used logout token.
 pub(crate) fn warn_if_elsewhere(id: SessionId, store: &Arc<Stripes>) {
     if !IS_SUSPICIOUS.load(Ordering::Relaxed) {
         return;
@@ -43,7 +47,8 @@ pub(crate) fn warn_if_elsewhere(id: SessionId, store: &Arc<Stripes>) {
     let has_session = |other: &Weak<Stripes>| {
         other.upgrade().is_some_and(|other| {
             let loaded = other.read(id.shard(), |stripe, now| stripe.load(id, now));
-            !Arc::ptr_eq(&other, store) && matches!(loaded, LoadOutcome::Live(_))
+            let is_session = matches!(loaded, LoadOutcome::Live(record) if !record.is_reserved());
+            is_session && !Arc::ptr_eq(&other, store)
         })
     };
 

@@ -4,10 +4,11 @@
 
 use std::io::Write;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use session_core::Timeouts;
 use session_core::store::record::SessionSecret;
 use session_core::store::{Freshness, NewRecord, SessionId, SessionStore, Shard};
+use session_core::{Sessions, Timeouts};
 use store_memory::MemoryStore;
 
 #[derive(Clone, Default)]
@@ -49,6 +50,14 @@ async fn a_session_in_another_store_of_the_process_is_noticed() {
     }
     workers[1].load(id, Freshness::Any).await.unwrap();
     assert_eq!(log.lines(), 0);
+
+    // Two applications can get the same logout token. Its record has the same id in both stores.
+    let [shop, staff, _] = workers.clone().map(Sessions::new);
+    let life = Duration::from_secs(600);
+    assert!(shop.note_use("a logout token", life).await.unwrap());
+    assert!(!staff.was_used("a logout token").await.unwrap());
+    assert_eq!(log.lines(), 0);
+
     for _ in 0..3 {
         workers[2].load(id, Freshness::Any).await.unwrap();
     }
