@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -151,9 +151,11 @@ thread_local! {
 }
 
 pub(crate) fn capture_log() {
-    let log = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
-    // The other test may have been first.
-    let _ = log.without_time().with_writer(|| Log).try_init();
+    static BEGIN: Once = Once::new();
+    BEGIN.call_once(|| {
+        let log = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
+        log.without_time().with_writer(|| Log).init();
+    });
 }
 
 /// Returns this thread's warnings since the last call.
