@@ -95,10 +95,13 @@ async fn a_silent_redis_is_logged_only_if_its_timeout_is_long() {
 async fn an_address_that_may_be_part_of_a_password_is_not_logged() {
     let (_server, address) = silent_server();
     let before = warnings(&address);
+    let all_warnings = || warnings("");
 
     for scheme in ["postgres", "mysql"] {
-        let url = format!("{scheme}://me:p@{address}/word@db/app");
+        let url = format!("{scheme}://me:p@{address}/hunter2@db/app");
+        let all_before = all_warnings();
         assert!(is_pending_for(6, Box::pin(AnyStore::open(&url))).await);
+        assert!(all_warnings() > all_before, "{url}");
     }
     assert_eq!(warnings(&address), before);
 }
