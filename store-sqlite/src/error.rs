@@ -67,8 +67,12 @@ fn is_damage(error: &rusqlite::Error) -> bool {
     )
 }
 
+#[allow(
+    clippy::useless_conversion,
+    reason = "the code is a `NonZero` in newer versions of rusqlite"
+)]
 fn extended_code(error: &rusqlite::Error) -> Option<i32> {
-    error.sqlite_error().map(|error| error.extended_code)
+    error.sqlite_error().map(|error| error.extended_code.into())
 }
 
 /// Returns the error for a file that cannot be opened.
