@@ -22,6 +22,9 @@ use crate::subject::Role;
 
 /// The users who stay signed in. They write in turn, so that one user's writes do not race.
 const REGULARS: usize = 2_000;
+/// They sign in over this many seconds, the default interval between a session's touches. Otherwise
+/// all their touches would fall due at once, in every minute.
+const SIGN_IN_SECONDS: usize = 60;
 /// The users who are ready to sign out when a run begins.
 const LEAVERS: usize = 1_000;
 
@@ -86,7 +89,12 @@ impl Crowd {
             confirmed: Mutex::default(),
             harm: Mutex::default(),
         };
-        crowd.regulars = crowd.sign_in(REGULARS).await;
+
+        for second in 1..=SIGN_IN_SECONDS {
+            let due = REGULARS * second / SIGN_IN_SECONDS - crowd.regulars.len();
+            let (regulars, ()) = tokio::join!(crowd.sign_in(due), sleep(Duration::from_secs(1)));
+            crowd.regulars.extend(regulars);
+        }
         crowd
     }
 

@@ -8,8 +8,6 @@ mod traffic;
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
-
 use self::crowd::Crowd;
 use self::scenario::{Run, Scenario};
 use self::server::{Program, Server};
@@ -70,12 +68,13 @@ pub(crate) async fn measure(
     filter: &Filter,
     runs: usize,
 ) -> (String, Option<String>) {
-    // Each site has a server of its own, and mostly waits for it.
-    let measurements = STORES.iter().flat_map(|store| {
-        let sites = sites.iter().filter(|site| store.sites.contains(&site.name));
-        sites.map(move |site| measure_site(store, site, filter, runs))
-    });
-    let rows: Vec<Row> = join_all(measurements).await.into_iter().flatten().collect();
+    // One site at a time: a few spikes at once would saturate this process instead of the servers.
+    let mut rows = Vec::new();
+    for store in &STORES {
+        for site in sites.iter().filter(|site| store.sites.contains(&site.name)) {
+            rows.extend(measure_site(store, site, filter, runs).await);
+        }
+    }
 
     (tables(&rows), chart::chart(&rows))
 }

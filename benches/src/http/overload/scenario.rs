@@ -119,12 +119,13 @@ async fn rush(crowd: &Arc<Crowd>, capacity: f64) -> Run {
         traffic.open_loop(|| Kind::Read, |_| READERS),
     );
 
-    let peak = traffic.during(PEAK);
-    let sign_ins = peak.only(Kind::SignIn).goodput();
+    let sign_ins = traffic.during(PEAK).only(Kind::SignIn).goodput();
+    // The last readers may fail after the end of the rush.
+    let reads = traffic.during(SPIKE.start..f64::MAX).only(Kind::Read);
     Run {
         figures: vec![
             ("sign-ins, % of capacity", 100.0 * sign_ins / capacity),
-            ("reads, %", peak.only(Kind::Read).percent_good()),
+            ("reads, %", reads.percent_good()),
             ("lag, s", traffic.lag()),
         ],
         ..Run::default()

@@ -24,12 +24,13 @@ pub(super) const REDIS: Program = Program {
     url: "redis://ADDRESS",
 };
 
+/// Under the quota, autovacuum would take the whole server for seconds, in some runs only.
 pub(super) const POSTGRES: Program = Program {
     start: "for programs in /usr/lib/postgresql/*/bin; do PATH=$programs:$PATH; done
         echo bench >password
         initdb data --username=bench --pwfile=password --auth=scram-sha-256 --encoding=UTF8
         echo 'host all all all scram-sha-256' >>data/pg_hba.conf
-        pg_ctl start --pgdata=data --log=log --options='-h 0.0.0.0 -k /tmp'",
+        pg_ctl start --pgdata=data --log=log --options='-h 0.0.0.0 -k /tmp -c autovacuum=off'",
     port: 5432,
     url: "postgres://bench:bench@ADDRESS/postgres",
 };
