@@ -91,6 +91,15 @@ impl Drop for Unanswered {
     }
 }
 
+/// Returns whether a change goes first in an overload.
+fn is_urgent(change: &Change, seen: Option<&Record>) -> bool {
+    let follows_sign_in =
+        seen.is_some_and(|seen| seen.subject().is_some() && !seen.was_presented());
+    // If it were sent just before its deadline, the user might never get the new cookie.
+    let revokes_cookie = change.renewal().is_some_and(|renewal| !renewal.soft);
+    follows_sign_in || revokes_cookie
+}
+
 #[async_trait]
 #[deny(clippy::missing_trait_methods)]
 impl SessionStore for Instrumented {
@@ -118,9 +127,8 @@ impl SessionStore for Instrumented {
         change: &Change,
         seen: Option<&Record>,
     ) -> Result<ApplyOutcome, StoreError> {
-        let follows_sign_in =
-            seen.is_some_and(|seen| seen.subject().is_some() && !seen.was_presented());
-        let call = urgent_if(follows_sign_in, self.store().apply(id, change, seen));
+        let call = self.store().apply(id, change, seen);
+        let call = urgent_if(is_urgent(change, seen), call);
         self.call("apply", Operation::Change, call).await
     }
 
@@ -181,5 +189,25 @@ impl SessionStore for Instrumented {
 
     fn apply_now(&self, id: SessionId, change: &Change) -> Option<Record> {
         self.call_now("apply", || self.store().apply_now(id, change))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::record::Renewal;
+    use crate::token::SessionSecret;
+
+    #[test]
+    fn a_renewal_is_urgent_only_if_it_revokes_the_cookie() {
+        let renewal = |soft| {
+            Change::new().renew(Renewal {
+                issue: SessionSecret::generate().hash(),
+                replaces: SessionSecret::generate().hash(),
+                soft,
+            })
+        };
+        assert!(is_urgent(&renewal(false), None));
+        assert!(!is_urgent(&renewal(true), None));
     }
 }
