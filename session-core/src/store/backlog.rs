@@ -32,6 +32,7 @@ const URGENCY_TIME: Duration = Duration::from_secs(20);
 tokio::task_local! {
     static IS_URGENT: bool;
     static IN_VAIN: ();
+    static OVERLOADED_AT: Option<Instant>;
 }
 
 /// Lets an urgent call go first during and just after an overload, unless it is overdue.
@@ -49,6 +50,15 @@ pub(crate) fn in_vain<F: Future>(work: F) -> impl Future<Output = F::Output> {
 
 pub(super) fn is_in_vain() -> bool {
     IN_VAIN.try_with(|()| ()).is_ok()
+}
+
+/// Runs the work of a batch, and lets the pool [learn](Backlog::adopt_overload) when the batcher's
+/// last overload began.
+pub(super) fn share_overload<F: Future>(
+    overloaded_at: Option<Instant>,
+    work: F,
+) -> impl Future<Output = F::Output> {
+    OVERLOADED_AT.scope(overloaded_at, work)
 }
 
 /// The callers that wait for a server, each with an item. They are numbered as they arrive.
@@ -102,6 +112,18 @@ impl<T> Backlog<T> {
 
     fn became_overloaded_within(&self, time: Duration) -> bool {
         self.overloaded_at.is_some_and(|at| now() - at < time)
+    }
+
+    pub(super) const fn overloaded_at(&self) -> Option<Instant> {
+        self.overloaded_at
+    }
+
+    /// Adopts the overload of the batcher whose batch is running. Both wait for the same server,
+    /// but the busier queue notices much sooner.
+    pub(super) fn adopt_overload(&mut self) {
+        if let Ok(of_batcher) = OVERLOADED_AT.try_with(|at| *at) {
+            self.overloaded_at = self.overloaded_at.max(of_batcher);
+        }
     }
 
     pub(super) fn contains(&self, number: u64) -> bool {

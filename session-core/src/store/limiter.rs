@@ -88,6 +88,11 @@ impl Limiter {
         let _ = granted.await;
         permit
     }
+
+    /// See [`Backlog::adopt_overload`].
+    pub(super) fn adopt_overload(&self) {
+        self.0.lock().waiting.adopt_overload();
+    }
 }
 
 impl State {

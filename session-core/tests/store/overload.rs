@@ -118,6 +118,8 @@ impl BatchSender for Batches {
 enum Call {
     Batched,
     Single,
+    /// A single read, which competes with the batches for the same slots.
+    List,
 }
 
 #[derive(Clone)]
@@ -149,11 +151,12 @@ impl Store {
     /// Returns whether a caller that leaves after `patience` is served.
     async fn serves(self, call: Call, patience: Duration) -> bool {
         let deadline = Deadline::after(TIMEOUT);
-        let single = async { execute(self.pool.acquire(Purpose::Change).await.unwrap(), 1).await };
+        let single = async |purpose| execute(self.pool.acquire(purpose).await.unwrap(), 1).await;
         let calling = async {
             match call {
                 Call::Batched => self.batcher.call((), deadline).await.is_ok(),
-                Call::Single => deadline.within(single).await.is_some(),
+                Call::Single => deadline.within(single(Purpose::Change)).await.is_some(),
+                Call::List => deadline.within(single(Purpose::Read)).await.is_some(),
             }
         };
         timeout(patience, calling).await == Ok(true)
@@ -254,12 +257,39 @@ async fn patient_clients_are_all_served_again_after_a_pause() {
 
 #[tokio::test(start_paused = true)]
 async fn a_rush_of_single_calls_does_not_hold_up_batches() {
+    for (call, rate) in [(Call::Single, 20), (Call::List, 10)] {
+        let store = Store::new();
+        let (_rush, readers) = tokio::join!(
+            store.open_loop(call, 3 * CAPACITY, 20, TIMEOUT),
+            store.open_loop(Call::Batched, rate, 20, TIMEOUT / 2),
+        );
+        assert_eq!(readers.served().await, rate * 20, "{call:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn patient_single_calls_are_all_served_beside_batches() {
     let store = Store::new();
-    let (_rush, readers) = tokio::join!(
-        store.open_loop(Call::Single, 3 * CAPACITY, 20, TIMEOUT),
-        store.open_loop(Call::Batched, 20, 20, TIMEOUT / 2),
+    let failures = tokio::join!(
+        store.closed_loop(Call::List, 300, 0..30),
+        store.closed_loop(Call::Batched, 16, 0..30),
     );
-    assert_eq!(readers.served().await, 20 * 20);
+    assert_eq!(failures, (0, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_single_calls_go_first_while_the_batcher_is_overloaded() {
+    let store = Store::new();
+    let (_spike, is_served) = tokio::join!(
+        store.open_loop(Call::Batched, 3 * CAPACITY, 15, TIMEOUT),
+        async {
+            sleep(9 * SECOND).await;
+            let _older = store.open_loop(Call::Single, 300, 1, TIMEOUT).await;
+            sleep(SECOND).await;
+            store.clone().serves(Call::Single, SECOND).await
+        }
+    );
+    assert!(is_served);
 }
 
 #[tokio::test(start_paused = true)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::store::backlog::{Arrival, is_in_vain};
+use crate::store::backlog::{Arrival, is_in_vain, share_overload};
 use crate::store::batch::pending::{Batch, Caller};
 use crate::store::batch::queue::Queue;
 use crate::store::batch::{BatchFailure, BatchSender, Batching};
@@ -229,23 +229,29 @@ impl<S: BatchSender> Shared<S> {
     /// Sends batches of waiting operations until none is left.
     async fn send_batches(self: Arc<Self>, mut task: Task<S>) {
         while let Some(deadline) = task.next_deadline() {
-            let connection = self.connection(deadline).await;
-            let is_timed_out = connection.is_err() && deadline.has_passed();
-
-            let batch = {
-                let mut queue = self.queue.lock();
-                if is_timed_out && queue.deadline(&self.limits) > Some(deadline) {
-                    // Operations that have arrived since may wait for longer.
-                    continue;
-                }
-                queue.take(&self.sender, &self.limits)
-            };
-            self.send(connection, batch).await;
+            let overloaded_at = self.queue.lock().overloaded_at();
+            share_overload(overloaded_at, self.send_next(deadline)).await;
 
             // Lets callers that were just answered add their next operation first. Otherwise small
             // batches would follow large ones.
             tokio::task::yield_now().await;
         }
+    }
+
+    /// Waits for a connection until `deadline`, and sends the operations that are next by then.
+    async fn send_next(&self, deadline: Deadline) {
+        let connection = self.connection(deadline).await;
+        let is_timed_out = connection.is_err() && deadline.has_passed();
+
+        let batch = {
+            let mut queue = self.queue.lock();
+            if is_timed_out && queue.deadline(&self.limits) > Some(deadline) {
+                // Operations that have arrived since may wait for longer.
+                return;
+            }
+            queue.take(&self.sender, &self.limits)
+        };
+        self.send(connection, batch).await;
     }
 
     /// Sends a batch; then, if one operation made it fail, its halves.

@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use tokio::time::Instant;
+
 use crate::store::backlog::{Arrival, Backlog};
 use crate::store::batch::pending::{Batch, Caller};
 use crate::store::batch::{BatchSender, Batching};
@@ -39,6 +41,10 @@ impl<S: BatchSender> Queue<S> {
 
     pub(super) fn len(&self) -> usize {
         self.waiting.len()
+    }
+
+    pub(super) const fn overloaded_at(&self) -> Option<Instant> {
+        self.waiting.overloaded_at()
     }
 
     /// Returns `true` if nothing is under way, so that the caller may send its operation itself.

@@ -260,6 +260,7 @@ impl<D: Driver> Pool<D> {
 
     async fn acquire_with(&self, purpose: Purpose, check: Check) -> Result<Lease<D>, StoreError> {
         self.0.spawner.note_caller();
+        self.0.singles.adopt_overload();
 
         let mut retries = 0..RETRIES;
         loop {
