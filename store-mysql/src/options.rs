@@ -21,9 +21,6 @@ use crate::store::MySqlStore;
 
 /// The timeout of a migration.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// The timeout of waiting for a lock; MySQL allows no shorter one. When it passes, the changes that
-/// shared the transaction go on separately.
-const LOCK_WAIT: Duration = Duration::from_secs(1);
 /// The number of times that a migration is tried.
 const MIGRATION_ATTEMPTS: usize = 5;
 /// The bounds on the time after which the server drops a silent client and releases its locks.
@@ -134,7 +131,7 @@ impl MySqlStoreBuilder {
     /// Sets the timeout of every call, 5 seconds by default. Calls that take longer return
     /// `Unavailable`. If an application server vanishes in a transaction, the database releases its
     /// locks after the same time. Keep it at 2 seconds or more: a change may wait one second for a
-    /// lock that another change of its batch needs.
+    /// lock that another change of its batch needs, or two if the timeout is at least 5 seconds.
     #[doc(alias = "timeout")]
     pub const fn time_limit(mut self, limit: Duration) -> Self {
         self.facts.time_limit = limit;
@@ -243,7 +240,7 @@ impl MySqlStoreBuilder {
     /// Creates the pool, checks the tables, and starts the feed.
     async fn start(self) -> Result<MySqlStore, StoreError> {
         let timeout = self.facts.time_limit;
-        let driver = self.driver(timeout, LOCK_WAIT)?;
+        let driver = self.driver(timeout, lock_wait(timeout))?;
         let tables = Tables::new(driver.clone(), self.connections, timeout);
 
         let checking = async {
@@ -288,5 +285,23 @@ impl MySqlStoreBuilder {
                 .clamp(MIN_CLIENT_WAIT_SECS, MAX_CLIENT_WAIT_SECS),
             seen: Arc::default(),
         })
+    }
+}
+
+/// The timeout of waiting for a lock, in a call with this timeout. When it passes, the changes that
+/// shared the transaction go on separately. That is costly, so it should outlast our own batches on
+/// an overloaded server. MySQL takes only whole seconds.
+fn lock_wait(timeout: Duration) -> Duration {
+    (timeout / 5 * 2).clamp(Duration::from_secs(1), Duration::from_secs(2))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_timeout_leaves_time_to_go_on_after_the_wait_for_a_lock() {
+        let seconds = |timeout| lock_wait(Duration::from_secs(timeout)).as_secs();
+        assert_eq!([2, 4, 5, u64::MAX].map(seconds), [1, 1, 2, 2]);
     }
 }

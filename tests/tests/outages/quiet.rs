@@ -281,9 +281,9 @@ async fn loads_on_silent_connections_log_in_together(server: Server) {
 async fn slow_loads_do_not_log_in_again_and_again(server: Server) {
     let site = server.site(5).await;
 
-    // MySQL would give up on the lock after one real second, and that costs the connection.
+    // MySQL would give up on the lock after two real seconds, and that costs the connection.
     let patient = Route::to(server.port())
-        .rewrite_requests(", lock_wait_timeout = 1,", ", lock_wait_timeout=99,");
+        .rewrite_requests(", lock_wait_timeout = 2,", ", lock_wait_timeout=99,");
     site.count_logins(patient).await;
     site.proxy.cut();
     site.read().await;
