@@ -37,8 +37,9 @@ tokio::task_local! {
 
 /// Lets an urgent call go first during and just after an overload, unless it is overdue.
 ///
-/// A sign-out is urgent, and so is the rest of a sign-in that has had its first turn. If each of
-/// its calls took its chance anew, the server would begin many sign-ins, and finish few.
+/// Sign-outs and hard renewals are urgent, and so is the rest of a sign-in that has had its first
+/// turn. If each of its calls took its chance anew, the server would begin many sign-ins, and
+/// finish few.
 pub(crate) fn urgent_if<F: Future>(is_urgent: bool, call: F) -> impl Future<Output = F::Output> {
     IS_URGENT.scope(is_urgent, call)
 }

@@ -204,7 +204,7 @@ pub(crate) const STEPS: &[Step] = &[
     // In the background, so that both stages end at about the same time.
     Step {
         name: "integration",
-        why: "the other test programs of plain `cargo test` pass",
+        why: "the other test programs of the quick tier pass",
         tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[
