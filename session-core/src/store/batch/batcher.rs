@@ -229,13 +229,19 @@ impl<S: BatchSender> Shared<S> {
     /// Sends batches of waiting operations until none is left.
     async fn send_batches(self: Arc<Self>, mut task: Task<S>) {
         while let Some(deadline) = task.next_deadline() {
-            let overloaded_at = self.queue.lock().overloaded_at();
-            share_overload(overloaded_at, self.send_next(deadline)).await;
+            self.send_next_boxed(deadline).await;
 
             // Lets callers that were just answered add their next operation first. Otherwise small
             // batches would follow large ones.
             tokio::task::yield_now().await;
         }
+    }
+
+    /// A driver's future can be huge. If it were built in the caller, its copies would stay on the
+    /// stack while it runs, which overflows in a debug build.
+    fn send_next_boxed(&self, deadline: Deadline) -> impl Future<Output = ()> {
+        let overloaded_at = self.queue.lock().overloaded_at();
+        share_overload(overloaded_at, Box::pin(self.send_next(deadline)))
     }
 
     /// Waits for a connection until `deadline`, and sends the operations that are next by then.
