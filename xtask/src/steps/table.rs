@@ -82,6 +82,22 @@ pub(crate) const STEPS: &[Step] = &[
         run: suites::suite,
     },
     Step {
+        name: "integration",
+        why: "the other test programs of the quick tier pass",
+        tier: Tier::Quick,
+        stage: Stage::Tests,
+        needs: &[
+            REDIS,
+            POSTGRES,
+            MARIADB,
+            JOSE,
+            OPENSSL,
+            PYJWT,
+            PYTHON_CRYPTOGRAPHY,
+        ],
+        run: suites::integration,
+    },
+    Step {
         name: "recorded",
         why: "what each release stored opens, its examples work, and its demo's flags, routes and metrics are there",
         tier: Tier::Ci,
@@ -200,23 +216,6 @@ pub(crate) const STEPS: &[Step] = &[
         stage: Stage::Background,
         needs: &[CARGO_DENY],
         run: dependencies::advisories,
-    },
-    // In the background, so that both stages end at about the same time.
-    Step {
-        name: "integration",
-        why: "the other test programs of the quick tier pass",
-        tier: Tier::Quick,
-        stage: Stage::Background,
-        needs: &[
-            REDIS,
-            POSTGRES,
-            MARIADB,
-            JOSE,
-            OPENSSL,
-            PYJWT,
-            PYTHON_CRYPTOGRAPHY,
-        ],
-        run: suites::integration,
     },
     Step {
         name: "statements",
