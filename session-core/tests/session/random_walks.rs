@@ -10,14 +10,20 @@ use session_core::{Keep, LimitPolicy, SessionHandle, Sessions, SignIn};
 
 use crate::support::{Jar, World, at_most};
 
+/// The number of walks in every tier.
 const WALKS: u64 = 300;
+/// The number that plain `cargo test` plays.
+const SAMPLE: u64 = 30;
 
-/// Plays all walks. Each says which promise was broken, and shows the last rounds.
+/// Plays the walks. Each says which promise was broken, and shows the last rounds.
 async fn hold(walk: impl AsyncFn(u64) -> Result<(), String>) {
+    let is_in_tier = std::env::var_os("SESSION_TEST_TIER").is_some();
+    let walks = if is_in_tier { WALKS } else { SAMPLE };
+
     let given = std::env::var("SESSION_TEST_SEED").ok();
     let given: Option<u64> = given.map(|seed| seed.parse().unwrap());
     let mut broken = Vec::new();
-    for seed in given.map_or(1..=WALKS, |seed| seed..=seed) {
+    for seed in given.map_or(1..=walks, |seed| seed..=seed) {
         let outcome = walk(seed).await;
         broken.extend(outcome.err().map(|what| format!("seed {seed}: {what}")));
     }
