@@ -81,12 +81,13 @@ pub(super) fn sample_size(variable: &str, in_release: u64) -> u64 {
     env_number(variable).unwrap_or(in_release.div_ceil(sample_step().into()))
 }
 
-/// This tier plays one in so many seeds or stories.
+/// This tier plays one in so many seeds or stories. Each number divides the next, so that a higher
+/// tier plays everything that a lower one does.
 pub(super) fn sample_step() -> u8 {
     match std::env::var("SESSION_TEST_TIER").as_deref() {
         Ok("release") => 1,
         Ok("ci") => 3,
-        _ => 10,
+        _ => 9,
     }
 }
 
