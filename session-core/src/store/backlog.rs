@@ -263,6 +263,7 @@ mod tests {
         assert!(!backlog.is_behind());
 
         advance(SLOW_CALL).await;
+        backlog.push("newer");
         assert!(backlog.is_behind());
     }
 }
