@@ -82,7 +82,7 @@ pub(super) fn sample_size(variable: &str, in_release: u64) -> u64 {
 }
 
 /// This tier plays one in so many seeds or stories. Each number divides the next, so that a higher
-/// tier plays everything that a lower one does.
+/// tier plays all the known stories that a lower one does.
 pub(super) fn sample_step() -> u8 {
     match std::env::var("SESSION_TEST_TIER").as_deref() {
         Ok("release") => 1,
