@@ -96,9 +96,13 @@ pub(super) fn documentation(context: &Context, earlier: &str) -> Result<String, 
             println!("{line}");
             return;
         }
-        match serde_json::from_str::<Examples>(line) {
-            Ok(found) => examples.extend(found.doctests),
-            Err(error) => unreadable = Some(error),
+
+        // No line break follows a crate's list, so the next crate's is on the same line.
+        for list in serde_json::Deserializer::from_str(line).into_iter::<Examples>() {
+            match list {
+                Ok(found) => examples.extend(found.doctests),
+                Err(error) => unreadable = Some(error),
+            }
         }
     })?;
     if let Some(error) = unreadable {
