@@ -73,6 +73,9 @@ async fn a_visit_waits_only_for_calls_that_depend_on_each_other() {
         ("read", 4),
         ("read", 1),
         ("write", 2),
+        ("take", 2),
+        // There is nothing left to take.
+        ("take", 1),
         // The load; the renewal beside three lists; the revoke beside the search for web views.
         ("sign out others", 3),
         ("sign out", 2),
@@ -80,6 +83,7 @@ async fn a_visit_waits_only_for_calls_that_depend_on_each_other() {
         let handler = async |session: &SessionHandle| match page {
             "read" => session.get::<u32>("cart").await.map(drop),
             "write" => session.insert("cart", &expected).await,
+            "take" => session.take::<u32>("cart").await.map(drop),
             "sign in" => session.sign_in_as(&User::new("alice")).await,
             "sign out others" => session.sign_out_others().await.map(drop),
             _ => session.sign_out().await,

@@ -87,6 +87,10 @@ impl SignIn<Verified> {
     ///
     /// The browser gets a new cookie: no earlier one, planted or stolen, can finish the sign-in.
     ///
+    /// The session keeps its entries, even if another user's sign-in was pending. So if you keep a
+    /// mailed code or a challenge there, store its user with it, and compare them with
+    /// [`SecondFactor::user`]. Otherwise one user's code completes another user's sign-in.
+    ///
     /// ```
     /// # test_example::visitor(async |session| {
     /// # let user = test_example::User::new("alice");

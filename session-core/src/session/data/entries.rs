@@ -141,14 +141,16 @@ impl SessionHandle {
         self.state(|state| state.try_edit(|pending| pending.set(name, value)))
     }
 
-    /// Removes an entry at the commit, and returns its value.
+    /// Removes an entry at the commit, and returns its value. For a value that must work only once,
+    /// use [`take`](Self::take) instead.
+    ///
+    /// Concurrent requests can all get the value, and the entry stays if the handler fails.
     ///
     /// ```
     /// # test_example::visitor(async |session| {
-    /// session.insert("voucher", &"SPRING").await?;
-    /// let voucher: Option<String> = session.remove("voucher").await?;
-    /// assert_eq!(voucher.as_deref(), Some("SPRING"));
-    /// assert_eq!(session.get::<String>("voucher").await?, None);
+    /// session.insert("theme", &"dark").await?;
+    /// session.remove::<String>("theme").await?; // back to the default
+    /// assert_eq!(session.get::<String>("theme").await?, None);
     /// # Ok(()) });
     /// ```
     ///

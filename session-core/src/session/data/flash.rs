@@ -125,8 +125,9 @@ impl SessionHandle {
         Ok(messages.into_iter().map(|message| message.text).collect())
     }
 
-    /// Takes the waiting messages, the oldest first, so each is shown once. A prefetch gets none,
-    /// because nobody may ever see the page: they wait for the next one.
+    /// Returns the waiting messages, the oldest first, and [removes](Self::remove) them. So later
+    /// pages do not show them, but two that load at the same time may both do so. A prefetch gets
+    /// none, because nobody may ever see the page: they wait for the next one.
     ///
     /// ```
     /// # test_example::visitor(async |session| {

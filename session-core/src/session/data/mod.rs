@@ -3,6 +3,7 @@
 // The reference lists methods in this order. Blank lines keep rustfmt from sorting it.
 pub(super) mod entries;
 
+pub(super) mod take;
 pub(super) mod update;
 
 pub(super) mod flash;

@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::key::Named;
+use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::verdict::Resolution;
@@ -16,19 +17,20 @@ use crate::session::stored::entry::{decode, encode, writable};
 use crate::session::stored::live::Live;
 use crate::session::stored::retry::back_off;
 use crate::store::record::EntryName;
+use crate::store::wait::Turn;
 use crate::store::{Applied, Change, ErrorKind};
 use crate::value::JsonText;
 
 /// The maximum number of attempts at a read-modify-write while other servers are faster.
-const TRIES: u32 = 64;
+pub(super) const TRIES: u32 = 64;
 
 impl SessionHandle {
     /// Replaces the value of an entry with the result of `f`, atomically: a hundred concurrent
     /// increments add a hundred. Returns the new value.
     ///
     /// Within one process, updates of one session take turns, and each waits for at most 30 s.
-    /// `f` runs again if the session has changed since this request loaded it, at most 64 times: it
-    /// should have no other effects. Pending edits are stored first.
+    /// `f` runs again if the session has changed since this request loaded it, at most 64 times,
+    /// and only its last run counts. Pending edits are stored first.
     ///
     /// Behind a cache, an update that is the request's first use of its session needs no load, even
     /// if the browser has just written through this server.
@@ -44,6 +46,42 @@ impl SessionHandle {
     ///     cart
     /// }).await?;
     /// assert_eq!(cart, ["tea"]);
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Take one item out of a list
+    ///
+    /// [`take`](Self::take) removes a whole entry. If each tab has a challenge of its own, keep
+    /// them in a list, and remove only the one that is answered. Only one caller gets it, within
+    /// the limits of `take`.
+    ///
+    /// ```
+    /// # use session_core::{Key, SessionError, SessionHandle};
+    /// const CHALLENGES: Key<Vec<String>> = Key::new("challenges");
+    ///
+    /// async fn spend(session: &SessionHandle, id: &str) -> Result<Option<String>, SessionError> {
+    ///     // `update` would create a session for a request that has none.
+    ///     if session.id().await?.is_none() {
+    ///         return Ok(None);
+    ///     }
+    ///
+    ///     let mut taken = None;
+    ///     session.update(CHALLENGES, |challenges| {
+    ///         let mut challenges = challenges.unwrap_or_default();
+    ///         let position = challenges.iter().position(|challenge| challenge == id);
+    ///         // Assign on every run, so that an earlier run leaves nothing behind.
+    ///         taken = position.map(|position| challenges.remove(position));
+    ///         challenges
+    ///     }).await?;
+    ///     Ok(taken)
+    /// }
+    /// # test_example::visitor(async |session| {
+    /// # assert_eq!(spend(&session, "first").await?, None);
+    /// # assert_eq!(session.id().await?, None);
+    /// # session.update(CHALLENGES, |_| vec!["first".to_owned(), "second".to_owned()]).await?;
+    /// # assert_eq!(spend(&session, "first").await?.as_deref(), Some("first"));
+    /// # assert_eq!(spend(&session, "first").await?, None);
+    /// # assert_eq!(spend(&session, "second").await?.as_deref(), Some("second"));
     /// # Ok(()) });
     /// ```
     ///
@@ -111,22 +149,9 @@ impl SessionHandle {
             return Ok(value);
         };
 
-        let turn = self
-            .sessions()
-            .shared
-            .turns
-            .turn(id)
-            .await
-            .ok_or(SessionError::Conflict)?;
-
-        // The write is guarded, so the record that this request has loaded is good enough to begin
-        // with, unless it is certainly outdated.
+        let turn = self.update_turn(id).await?;
         let mut is_fresh = turn.had_to_wait();
-        let mut live = if is_fresh {
-            self.reload().await?
-        } else {
-            self.loaded()?
-        };
+        let mut live = self.record_for(&turn).await?;
 
         for attempt in 0..TRIES {
             let next = self.next_value(&key, &name, &live, &mut f).await;
@@ -138,25 +163,54 @@ impl SessionHandle {
             }
 
             let (value, text) = next?;
-            let change = Change::new()
-                .set(name.clone(), text)
-                .guarded_by(live.record.revision());
-            let applied = self
-                .run_uncancellable(move |session| session.apply_unless_replaced(live, change))
-                .await;
-
-            match applied {
-                Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
-                // The first conflict may only mean that the loaded record was old: retry at once.
-                Err(SessionError::Conflict) => {}
-                Err(error) => return Err(self.record_refusal(error, Some(id))),
-                Ok(()) => return Ok(value),
+            let change = Change::new().set(name.clone(), text);
+            if self.try_guarded(live, change, attempt).await? {
+                return Ok(value);
             }
-
             live = self.reload().await?;
         }
 
         Err(SessionError::Conflict)
+    }
+
+    /// Waits for this process's earlier updates of the session.
+    pub(super) async fn update_turn(&self, id: SessionId) -> Result<Turn, SessionError> {
+        let turn = self.sessions().shared.turns.turn(id).await;
+        turn.ok_or(SessionError::Conflict)
+    }
+
+    /// Returns the record to begin a turn with. The write is guarded, so the one that this request
+    /// has loaded is good enough, unless it is certainly outdated.
+    pub(super) async fn record_for(&self, turn: &Turn) -> Result<Live, SessionError> {
+        if turn.had_to_wait() {
+            self.reload().await
+        } else {
+            self.loaded()
+        }
+    }
+
+    /// Applies a change if the session is still as in `live`. Returns `false` if somebody else was
+    /// faster, once it is time for the next attempt.
+    pub(super) async fn try_guarded(
+        &self,
+        live: Live,
+        change: Change,
+        attempt: u32,
+    ) -> Result<bool, SessionError> {
+        let id = live.id;
+        let change = change.guarded_by(live.record.revision());
+        let applied = self
+            .run_uncancellable(move |session| session.apply_unless_replaced(live, change))
+            .await;
+
+        match applied {
+            Ok(()) => return Ok(true),
+            Err(SessionError::Conflict) if attempt > 0 => back_off(attempt).await,
+            // The first conflict may only mean that the loaded record was old: retry at once.
+            Err(SessionError::Conflict) => {}
+            Err(error) => return Err(self.record_refusal(error, Some(id))),
+        }
+        Ok(false)
     }
 
     /// Applies a change to `live`, unless the request has signed in or renewed its secret since.

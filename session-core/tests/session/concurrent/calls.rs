@@ -57,6 +57,7 @@ pub(super) const CALLS: &[Call] = &calls! { |session, request|
     "names" => session.names().await?.len(),
     "insert" => session.insert("n", &100).await?,
     "remove" => session.remove::<u32>("n").await?,
+    "take" => session.take::<u32>("n").await?,
     "clear" => session.clear().await?,
     "save" => session.save().await?,
     "update" => session.update("n", |n| n.unwrap_or(0) + 1).await?,

@@ -23,7 +23,7 @@ impl Exception {
     }
 }
 
-const UPDATES: &[&str] = &["update", "update_async"];
+const TURN_TAKERS: &[&str] = &["update", "update_async", "take"];
 const SIGN_INS: &[&str] = &["sign_in_as(alice)", "sign_in_as(bob)"];
 
 pub(super) const EXCEPTIONS: &[Exception] = &[
@@ -37,14 +37,14 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "`remove` returns the value from before an `update` in progress",
+        name: "`remove` returns the value from before an `update` or a `take` in progress",
         is_slow: false,
-        applies: |pair, _| pair.has(UPDATES, &["remove"]),
+        applies: |pair, _| pair.has(TURN_TAKERS, &["remove"]),
     },
     Exception {
-        name: "a parked `update` keeps its turn, so the next one fails after 30 s",
+        name: "a parked `update` or `take` keeps its turn, so the next one fails after 30 s",
         is_slow: true,
-        applies: |pair, overlap| overlap == Overlap::Parked && pair.has(UPDATES, UPDATES),
+        applies: |pair, overlap| overlap == Overlap::Parked && pair.has(TURN_TAKERS, TURN_TAKERS),
     },
     Exception {
         name: "a new session gets the value from before a `refresh_once` in progress",

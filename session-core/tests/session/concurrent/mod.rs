@@ -116,7 +116,7 @@ impl Pair {
         let overlaps: &[_] = match (first.name, second.name) {
             ("commit", _) => &[Overlap::Spawned],
             // Between them, these need all that a dropped call may have held.
-            (_, "get" | "user" | "update" | "sign_out") => {
+            (_, "get" | "user" | "update" | "take" | "sign_out") => {
                 &[Overlap::Joined, Overlap::Parked, Overlap::Dropped]
             }
             _ => &[Overlap::Joined, Overlap::Parked],
