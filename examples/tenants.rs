@@ -4,24 +4,41 @@
 //!
 //! Add a tenant: `curl -X PUT 127.0.0.1:3001/tenants/gamma`
 //!
-//! In a package of your own: `cargo add axum tower --features axum/ws,tower/util`
+//! With `SITE_URL=https://example.com`, acme is at `https://acme.example.com`. `LISTEN` and
+//! `LISTEN_PRIVATE` replace the two ports' addresses. It asks for no password, so add your own
+//! sign-in before you go live.
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = { version = "0.8", features = ["ws"] }
+//! maud = { version = "0.27", features = ["axum"] }
+//! rand = "0.10"
+//! tokio = { version = "1", features = ["full"] }
+//! tower = { version = "0.5", features = ["util"] }
+//! tracing-subscriber = "0.3"
+//! session-tower = { git = "ADDRESS" }
+//! store-url = { git = "ADDRESS" } # with your store's feature, such as "postgres"
+//! ```
 
 use std::collections::{BTreeSet, HashMap};
+use std::env;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Path, Request, State, WebSocketUpgrade};
-use axum::http::{StatusCode, header::HOST, uri::Authority};
+use axum::http::header::{CACHE_CONTROL, HOST};
+use axum::http::{StatusCode, Uri, uri::Authority};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{any, get, post, put};
 use maud::{Markup, html};
-use session_core::store::SharedStore;
 use session_tower::tokens::{self, Grant, Secret, Tokens};
 use session_tower::{
     BoxError, Current, Error, Problem, Session, SessionLayer, Sessions, SignedIn, Site, Subject,
     Timeouts, Users, healthz,
 };
+use store_url::session_core::store::SharedStore;
 use tokio::net::TcpListener;
 use tokio::sync::RwLock;
 use tower::ServiceExt as _;
@@ -80,6 +97,8 @@ impl Users for Db {
 
 #[derive(Clone)]
 pub struct Tenants {
+    /// Each tenant has a subdomain of this site.
+    pub parent: Site,
     pub store: SharedStore,
     pub secret: Secret,
     pub routes: Router<Db>,
@@ -94,8 +113,10 @@ impl Tenants {
         if !(1..=63).contains(&name.len()) || !name.bytes().all(is_legal) {
             return Err("a name has 1 to 63 lowercase letters, digits or hyphens".into());
         }
-        let host = format!("{name}.localhost");
-        let site = Site::new(&format!("http://{host}:3000"))?;
+
+        let url = self.parent.url("/").replace("://", &format!("://{name}."));
+        let site = Site::new(&url)?;
+        let host = url.parse::<Uri>()?.host().unwrap_or_default().to_owned();
         let db = Db::new(name);
 
         let sessions = Sessions::builder(self.store.clone())
@@ -139,6 +160,7 @@ fn host_of(request: &Request) -> Option<String> {
 pub fn routes() -> Router<Db> {
     Router::new()
         .route("/", get(home))
+        .route("/about", get(about))
         .route("/sign-in/{number}", post(sign_in))
         .route("/phone/{number}", post(sign_phone_in))
         .route("/token", post(tokens::refresh))
@@ -160,6 +182,12 @@ async fn home(user: Option<Current<User>>) -> Markup {
             }
         }
     }
+}
+
+/// A public page. A cache in front of several tenants must have the host in its key.
+async fn about(db: State<Db>) -> impl IntoResponse {
+    let text = format!("This is {}.", db.tenant);
+    ([(CACHE_CONTROL, "public, max-age=600")], text)
 }
 
 async fn sign_in(session: Session, db: State<Db>, number: Path<u64>) -> Result<Redirect, Error> {
@@ -213,14 +241,19 @@ async fn add_tenant(tenants: State<Tenants>, name: Path<String>) -> impl IntoRes
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
-    let url = std::env::args().nth(1).unwrap_or("memory:".to_owned());
+    let url = env::args().nth(1).unwrap_or("memory:".to_owned());
     let store = store_url::open(&url).await?;
 
     // Without `SECRET`, tokens work only on this server, until it stops.
     let random = rand::random::<[u8; 32]>().map(|byte| format!("{byte:02x}"));
-    let secret = std::env::var("SECRET").unwrap_or(random.concat());
+    let secret = env::var("SECRET").unwrap_or(random.concat());
+
+    // `127.0.0.1`, the other examples' host, has no subdomains.
+    let parent = env::var("SITE_URL").unwrap_or("http://localhost:3000".into());
+    let parent = parent.replace("://127.0.0.1", "://localhost");
 
     let tenants = Tenants {
+        parent: Site::new(&parent)?,
         store: store.clone(),
         secret: Secret::parse(&secret)?,
         routes: routes(),
@@ -237,8 +270,10 @@ async fn main() -> Result<(), BoxError> {
         .route("/tenants/{name}", put(add_tenant))
         .with_state(tenants.clone());
 
-    let public = axum::serve(TcpListener::bind("127.0.0.1:3000").await?, tenants.app());
-    let private = axum::serve(TcpListener::bind("127.0.0.1:3001").await?, operations);
+    let public = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let private = env::var("LISTEN_PRIVATE").unwrap_or("127.0.0.1:3001".into());
+    let public = axum::serve(TcpListener::bind(public).await?, tenants.app());
+    let private = axum::serve(TcpListener::bind(private).await?, operations);
     tokio::try_join!(public.into_future(), private.into_future())?;
     Ok(())
 }

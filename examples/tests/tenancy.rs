@@ -48,6 +48,7 @@ impl Server {
 
         let clock = ManualClock::default();
         let tenants = Tenants {
+            parent: Site::new("http://localhost:3000").unwrap(),
             store: Arc::new(MemoryStore::builder().clock(clock.clone()).build()),
             secret: Secret::parse(KEY).unwrap(),
             routes,
