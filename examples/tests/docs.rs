@@ -1,5 +1,8 @@
 //! Compiles and runs the code blocks of `docs/` and of all READMEs.
 
+#[cfg(test)]
+mod api_page;
+
 macro_rules! pages {
     ($($name:ident: $file:literal),* $(,)?) => {
         $(#[cfg(doctest)]
@@ -56,26 +59,37 @@ pages! {
     SessionAdmin: "../../session-admin/README.md",
 }
 
-/// A sign-in can compile and still be wrong, so these pages show code that `main.rs` runs.
+/// A sign-in can compile and still be wrong, so the README shows code that `main.rs` runs.
 #[test]
-fn the_pages_show_the_sign_ins_that_are_tested() {
-    let readme = include_str!("../../README.md");
-    let migration = include_str!("../../docs/from-tower-sessions.md");
-    for (page, program) in [
-        (readme, include_str!("readme.rs")),
-        (migration, include_str!("../ported/sqlite.rs")),
-    ] {
-        let mut blocks = page.split("```rust\n").skip(1);
-        let block = blocks.find(|block| block.contains("sign_in_as"));
-        let (block, _) = block.unwrap().split_once("```").unwrap();
-        let shown = block
-            .lines()
-            .skip_while(|line| line.starts_with("use ") && line.ends_with(';'))
-            .take_while(|line| !line.starts_with("// Stand-ins"));
-        let shown: String = shown.map(str::trim).collect();
-        let program: String = program.lines().map(str::trim).collect();
-        assert!(program.contains(&shown), "not as in the example:\n{block}");
+fn the_readme_shows_the_sign_in_that_is_tested() {
+    let (_, rest) = include_str!("../../README.md")
+        .split_once("```rs\n")
+        .unwrap();
+    let (block, _) = rest.split_once("```").unwrap();
+    assert!(block.contains("sign_in_as"));
+
+    for item in block.split("\n\n") {
+        let is_tested = include_str!("readme.rs").contains(item);
+        assert!(is_tested, "not as in readme.rs:\n{item}");
     }
+}
+
+#[test]
+fn the_page_on_tower_sessions_shows_the_sign_in_that_is_tested() {
+    let page = include_str!("../../docs/from-tower-sessions.md");
+    let mut blocks = page.split("```rust\n").skip(1);
+    let block = blocks.find(|block| block.contains("sign_in_as"));
+    let (block, _) = block.unwrap().split_once("```").unwrap();
+
+    let shown = block
+        .lines()
+        .skip_while(|line| line.starts_with("use ") && line.ends_with(';'))
+        .take_while(|line| !line.starts_with("// Stand-ins"));
+    let shown: String = shown.map(str::trim).collect();
+
+    let program = include_str!("../ported/sqlite.rs");
+    let program: String = program.lines().map(str::trim).collect();
+    assert!(program.contains(&shown), "not as in the example:\n{block}");
 }
 
 /// These pages are no doctests. They show files, or parts of files, that other tests run.

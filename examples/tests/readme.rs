@@ -1,4 +1,12 @@
-//! The sign-in of the README, word for word, so that `main.rs` can run it.
+//! The sign-in of the README. To add it to the first program there, save this file as
+//! `src/users.rs`, and make three changes in `src/main.rs`:
+//!
+//! 1. Add `mod users;`.
+//! 2. Replace `Sessions::new(…)` with
+//!    `Sessions::builder(MemoryStore::new()).users(users::Db).build()`.
+//! 3. Call `.merge(users::pages())` on the router, before `.layer(…)`.
+//!
+//! Then open `/sign-in`, and enter `alice` and `wonderland`. To sign out, open `/sign-out`.
 
 use axum::response::{Html, Redirect};
 use axum::{Form, Router, routing::get};
