@@ -1,4 +1,4 @@
-//! The chart of good replies through a spike: a panel for each store, ours beside the peer's.
+//! The chart of successful responses in a spike: a panel for each store, ours beside the peer's.
 
 use super::scenario::{RECOVERED, SPIKE, Scenario};
 use super::{Row, STORES};
@@ -26,7 +26,7 @@ pub(super) fn chart(rows: &[Row]) -> Option<String> {
     let y = |percent: f64| BOTTOM - (BOTTOM - TOP) * percent / highest;
 
     let mut svg = Svg::default();
-    let title = "Good replies a second, as a share of each library's capacity (higher is better)";
+    let title = "Successful responses a second, as % of each library's capacity (higher is better)";
     svg.heading(16.0, 14.0, title);
     svg.bar(16.0, 42.0, BAR_HEIGHT, OURS, "this project");
     svg.bar(160.0, 42.0, BAR_HEIGHT, PEER, "tower-sessions");

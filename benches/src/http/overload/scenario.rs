@@ -26,7 +26,9 @@ pub(super) enum Scenario {
     Spike(f64),
     /// Sign-ins at three times their capacity, while others read.
     Rush,
+    /// A closed loop of reads and counters, in which the server pauses.
     PatientPages,
+    /// The same with sign-ins.
     PatientSignIns,
 }
 
@@ -35,7 +37,7 @@ pub(super) enum Scenario {
 pub(super) struct Run {
     /// Each with the heading of its column.
     pub(super) figures: Vec<(&'static str, f64)>,
-    /// The good replies in each second of a spike's run, in percent of the capacity.
+    /// The successful responses in each second of a spike's run, in percent of the capacity.
     pub(super) curve: Vec<f64>,
     pub(super) harm: Harm,
 }
@@ -94,7 +96,7 @@ async fn spike(crowd: &Arc<Crowd>, capacity: f64, factor: f64) -> Run {
     let served = |kind| traffic.during(PEAK).only(kind).percent_good();
     Run {
         figures: vec![
-            ("good replies, % of capacity", goodput(PEAK)),
+            ("successful responses, % of capacity", goodput(PEAK)),
             ("reads, %", served(Kind::Read)),
             ("writes, %", served(Kind::Write)),
             ("new visitors, %", served(Kind::NewVisitor)),
@@ -148,7 +150,7 @@ async fn patient(crowd: &Arc<Crowd>, server: &Server, mix: Mix, clients: f64) ->
             ("median wait, s", before.median_wait()),
             ("errors", before.errors()),
             ("errors 15 s after a pause", after.errors()),
-            ("good replies then, %", after.percent_good()),
+            ("successful responses then, %", after.percent_good()),
         ],
         ..Run::default()
     }
