@@ -9,11 +9,15 @@ const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/outages.md");
 /// The number of stores in it.
 pub(crate) const COLUMNS: usize = 5;
 
+/// The end of a cell whose errors come after a wait.
+const SLOW: &str = ", slow";
+
 /// Compares a cell with what was seen. Only a `timed` run knows the waits, and may write the cell.
 pub(crate) fn compare(row: &str, column: usize, seen: &str, timed: bool) -> Result<(), String> {
     /// One cell is written at a time.
     static FREE: Mutex<()> = Mutex::new(());
     let _free = FREE.lock();
+    let seen = &abbreviate(seen);
     let text = fs::read_to_string(FILE).map_err(|error| format!("{FILE}: {error}"))?;
     let mut lines: Vec<_> = text.lines().map(str::to_owned).collect();
     let begin = format!("| {row} | ");
@@ -29,7 +33,7 @@ pub(crate) fn compare(row: &str, column: usize, seen: &str, timed: bool) -> Resu
     let expected = if timed {
         (*cell).to_owned()
     } else {
-        cell.replace(" after a wait", "")
+        cell.replace(SLOW, "")
     };
     if expected.trim() == seen {
         return Ok(());
@@ -44,4 +48,11 @@ pub(crate) fn compare(row: &str, column: usize, seen: &str, timed: bool) -> Resu
     let cells: Vec<_> = cells.iter().map(|cell| cell.trim()).collect();
     *line = format!("{begin}{} |", cells.join(" | "));
     fs::write(FILE, lines.join("\n") + "\n").map_err(|error| format!("{FILE}: {error}"))
+}
+
+/// Puts what was seen into the words of the table's legend.
+fn abbreviate(seen: &str) -> String {
+    seen.replace("signed in; changes and sign-ins: 503", "reads only")
+        .replace("signed in", "ok")
+        .replace(" after a wait", SLOW)
 }
