@@ -6,7 +6,16 @@
 //!
 //! The page is not included: the test has our own stand-in for it, and for the browser.
 //!
-//! In a package of your own: `cargo add tower-http --features cors`
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! serde = { version = "1", features = ["derive"] }
+//! tokio = { version = "1", features = ["full"] }
+//! tower-http = { version = "0.7", features = ["cors"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-memory = { git = "ADDRESS" }
+//! ```
 
 use axum::http::{HeaderName, HeaderValue, Method};
 use axum::routing::{get, post};

@@ -1,7 +1,14 @@
 //! A chat over WebSockets. A socket closes a moment after its user signs out, on any server, and
 //! the page reconnects after any other close. Run `cargo run --bin chat`, and open two tabs.
 //!
-//! In a package of your own: `cargo add axum --features ws`
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = { version = "0.8", features = ["ws"] }
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-memory = { git = "ADDRESS" }
+//! ```
 
 use std::time::Duration;
 

@@ -1,4 +1,13 @@
 //! Counts the visits of each browser. `cargo run --bin counter`
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-memory = { git = "ADDRESS" }
+//! ```
 
 use axum::{Router, routing::get};
 use session_tower::{Error, Key, Session, SessionLayer, Sessions, Site};

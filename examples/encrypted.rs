@@ -3,8 +3,16 @@
 //!
 //! A new key cannot read the old notes: start it again with the same key, or delete `notes.db*`.
 //!
-//! In a package of your own, it needs `store-layers` with the feature `encryption`, and
-//! `store-sqlite`.
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! serde = { version = "1", features = ["derive"] }
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-layers = { git = "ADDRESS", features = ["encryption"] }
+//! store-sqlite = { git = "ADDRESS" }
+//! ```
 
 use axum::response::{Html, Redirect};
 use axum::routing::get;

@@ -4,6 +4,15 @@
 //! cargo run --bin lifecycle                            # in memory
 //! cargo run --bin lifecycle -- redis://127.0.0.1:6379  # or any other URL of `store-url`
 //! ```
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! tokio = { version = "1", features = ["full"] }
+//! tracing = "0.1"
+//! tracing-subscriber = "0.3"
+//! store-url = { git = "ADDRESS", features = ["cluster", "redis"] }
+//! ```
 
 use std::io::Write;
 use std::process::ExitCode;

@@ -3,14 +3,24 @@
 //!
 //! `cargo run --bin moving_in -- http://127.0.0.1:8000 sqlite://sessions.db 127.0.0.1:3000`
 //!
-//! In a package of your own: `cargo add reqwest -F json serde -F serde/derive serde_json store-url`
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! reqwest = { version = "0.13", features = ["json"] }
+//! serde = { version = "1", features = ["derive"] }
+//! serde_json = "1"
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-url = { git = "ADDRESS", features = ["sqlite"] }
+//! ```
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::Router;
 use axum::routing::{get, post};
-use http::StatusCode;
+use reqwest::StatusCode;
 use serde_json::Value;
 use session_tower::{
     Adopted, Adoption, BoxError, Error, Session, SessionLayer, Sessions, SignedIn, Site,

@@ -5,6 +5,14 @@
 //!
 //! Start the demo first, with `cargo run -p demo`. To end the phone's session, sign in there as
 //! alice with the password wonderland, and sign out everywhere.
+//!
+//! A copy needs these dependencies:
+//!
+//! ```toml
+//! reqwest = { version = "0.13", features = ["form", "json"] }
+//! serde_json = "1"
+//! tokio = { version = "1", features = ["full"] }
+//! ```
 
 use std::time::Duration;
 

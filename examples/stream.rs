@@ -5,7 +5,15 @@
 //! Watch: `curl -N -b jar http://127.0.0.1:3000/dashboard`
 //! Sign out: `curl -b jar -X POST http://127.0.0.1:3000/leave`
 //!
-//! In a package of your own: `cargo add futures-util`
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! futures-util = "0.3"
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-memory = { git = "ADDRESS" }
+//! ```
 
 use std::convert::Infallible;
 use std::time::Duration;

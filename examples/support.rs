@@ -1,5 +1,15 @@
 //! Impersonation: a shop's support agent signs in as a customer, and returns with one click.
 //! `cargo run --bin support`, then sign in as bob, and impersonate alice.
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! serde = { version = "1", features = ["derive"] }
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-memory = { git = "ADDRESS" }
+//! ```
 
 use axum::response::{Html, Redirect};
 use axum::routing::{get, post};

@@ -5,6 +5,16 @@
 //! Get a link, and open it within a minute: `curl -d refresh_token=… http://127.0.0.1:3000/link`
 //!
 //! It is tested only with our own stand-ins for the phone and its web view.
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! serde = { version = "1", features = ["derive"] }
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-memory = { git = "ADDRESS" }
+//! ```
 
 use std::time::Duration;
 

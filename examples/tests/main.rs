@@ -12,6 +12,7 @@ mod b2b;
 mod b2b_tests;
 #[path = "../chat.rs"]
 mod chat;
+mod copies;
 #[path = "../counter.rs"]
 mod counter;
 #[path = "../encrypted.rs"]
@@ -34,6 +35,7 @@ mod streams;
 #[path = "../support.rs"]
 mod support;
 mod tenancy;
+mod tenancy_nginx;
 #[path = "../tenants.rs"]
 mod tenants;
 #[path = "../testing.rs"]
