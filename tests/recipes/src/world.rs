@@ -1,7 +1,8 @@
 //! The sessions and the users that a recipe is given.
 
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::mpsc;
+use std::sync::{Arc, Mutex, mpsc};
 
 use session_tower::{BoxError, Event, ManualClock, SessionLayer, Sessions, Site};
 use store_memory::MemoryStore;
@@ -12,7 +13,10 @@ use crate::User;
 
 /// The application's users. Everybody's password is `wonderland`.
 #[derive(Clone, Default)]
-pub struct Db(pub test_example::Db);
+pub struct Db {
+    pub users: test_example::Db,
+    notes: Arc<Mutex<HashMap<String, String>>>,
+}
 
 impl Db {
     pub async fn verify(&self, name: &str, password: &str) -> Result<Option<User>, BoxError> {
@@ -22,6 +26,17 @@ impl Db {
             "panic" => panic!("on purpose"),
             _ => Ok(None),
         }
+    }
+
+    pub async fn note(&self, user: &User) -> Result<String, BoxError> {
+        let notes = self.notes.lock().unwrap();
+        Ok(notes.get(&user.name).cloned().unwrap_or_default())
+    }
+
+    pub async fn save_note(&self, user: &User, text: &str) -> Result<(), BoxError> {
+        let mut notes = self.notes.lock().unwrap();
+        notes.insert(user.name.clone(), text.to_owned());
+        Ok(())
     }
 }
 
@@ -46,7 +61,7 @@ impl Default for World {
         let (sender, addresses) = mpsc::channel();
         let sessions = Sessions::builder(store.clone())
             .clock(clock.clone())
-            .users(db.0.clone())
+            .users(db.users.clone())
             .observer(move |event: &Event| _ = sender.send(event.client.address))
             .build();
 

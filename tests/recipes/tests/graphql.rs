@@ -45,12 +45,18 @@ async fn a_user_signs_in_and_out() {
 async fn thirty_resolvers_load_the_user_once() {
     let (world, app) = start();
     let alice = app.signed_in("alice").await;
-    world.db.0.take_loads();
+    world.db.users.take_loads();
 
     let fields: String = (0..30).map(|n| format!("me{n}: me ")).collect();
     let response = send(&alice, &format!("{{ {fields} }}")).await;
     assert_eq!(response["data"]["me29"], "alice");
-    assert_eq!(world.db.0.take_loads(), 1);
+    assert_eq!(world.db.users.take_loads(), 1);
+
+    // Neither do they try thirty times if the database is down.
+    world.db.users.set_down(true);
+    let response = send(&alice, &format!("{{ {fields} }}")).await;
+    assert_eq!(status(response), 503);
+    assert_eq!(world.db.users.take_loads(), 1);
 }
 
 #[tokio::test]
@@ -59,15 +65,33 @@ async fn an_outage_is_a_503_and_no_sign_out() {
     let alice = app.signed_in("alice").await;
 
     world.begin_outage();
-    let query = json!({ "query": "{ me }" });
-    assert_eq!(
-        alice.json(Method::POST, "/graphql", &query).await.status(),
-        503
-    );
+    assert_eq!(status(send(&alice, "{ me }").await), 503);
     assert_eq!(status(sign_in(&app.client(), "wonderland").await), 503);
 
     world.store.heal();
     assert_eq!(send(&alice, "{ me }").await["data"]["me"], "alice");
+}
+
+#[tokio::test]
+async fn a_sign_out_during_an_outage_removes_the_cookie() {
+    let (world, app) = start();
+    let alice = app.signed_in("alice").await;
+
+    world.begin_outage();
+    assert_eq!(status(send(&alice, "mutation { signOut }").await), 503);
+
+    world.store.heal();
+    assert_eq!(status(send(&alice, "{ me }").await), 401);
+}
+
+#[tokio::test]
+async fn a_sign_out_needs_no_database_of_users() {
+    let (world, app) = start();
+    let alice = app.signed_in("alice").await;
+
+    world.db.users.set_down(true);
+    let response = send(&alice, "mutation { signOut }").await;
+    assert_eq!(response["data"]["signOut"], true);
 }
 
 #[tokio::test]
