@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use session_tower::SessionHandle;
+use sqlx::{Any, AnyConnection, Connection, Transaction};
 use tracing::field::display;
 
 use super::db::Db;
@@ -50,36 +51,28 @@ impl Limit {
         email: &str,
     ) -> sqlx::Result<bool> {
         let client = client_of(session);
+        let mut connection = db.0.acquire().await?;
         sqlx::query("DELETE FROM attempts WHERE at < unixepoch() - 600")
-            .execute(&db.0)
+            .execute(&mut *connection)
             .await?;
 
-        // Commit before counting, so that simultaneous attempts see each other. That rules out a
-        // transaction, and `fetch_one`: SQLite commits only after the last row.
-        let sql = "INSERT INTO attempts (kind, email, client) VALUES ($1, $2, $3) RETURNING id";
-        let attempt: Option<i64> = sqlx::query_scalar(sql)
-            .bind(self.kind)
-            .bind(email)
-            .bind(&client)
-            .fetch_all(&db.0)
-            .await?
-            .pop();
-
-        let (by_pair, by_email, by_client): (i64, i64, i64) = sqlx::query_as(
-            "SELECT count(*) FILTER (WHERE email = $1 AND client = $2),
-                    count(*) FILTER (WHERE email = $1),
-                    count(*) FILTER (WHERE client = $2)
-             FROM attempts WHERE (email = $1 OR client = $2) AND kind = $3",
-        )
-        .bind(email)
-        .bind(&client)
-        .bind(self.kind)
-        .fetch_one(&db.0)
-        .await?;
-        if by_pair <= self.per_pair && by_email <= self.per_email && by_client <= self.per_client {
-            return Ok(true);
+        // A flood is refused by the first check, and so does not queue for the lock.
+        if self.has_room(&mut connection, email, &client).await? {
+            let mut transaction = lock(&mut connection, email, &client).await?;
+            if self.has_room(&mut transaction, email, &client).await? {
+                sqlx::query("INSERT INTO attempts (kind, email, client) VALUES ($1, $2, $3)")
+                    .bind(self.kind)
+                    .bind(email)
+                    .bind(&client)
+                    .execute(&mut *transaction)
+                    .await?;
+                transaction.commit().await?;
+                return Ok(true);
+            }
+            transaction.rollback().await?;
         }
 
+        // A refused attempt is only logged. If it counted, one client could use up `per_email`.
         let address = session.sessions().client().address.map(display);
         tracing::warn!(
             kind = self.kind,
@@ -87,13 +80,28 @@ impl Limit {
             client = address,
             "too many attempts"
         );
-
-        // A refused attempt does not count, or one client could use up `per_email`.
-        sqlx::query("DELETE FROM attempts WHERE id = $1")
-            .bind(attempt)
-            .execute(&db.0)
-            .await?;
         Ok(false)
+    }
+
+    async fn has_room(
+        &self,
+        connection: &mut AnyConnection,
+        email: &str,
+        client: &str,
+    ) -> sqlx::Result<bool> {
+        let (by_pair, by_email, by_client): (i64, i64, i64) = sqlx::query_as(
+            "SELECT count(*) FILTER (WHERE email = $1 AND client = $2),
+                    count(*) FILTER (WHERE email = $1),
+                    count(*) FILTER (WHERE client = $2)
+             FROM attempts WHERE (email = $1 OR client = $2) AND kind = $3",
+        )
+        .bind(email)
+        .bind(client)
+        .bind(self.kind)
+        .fetch_one(connection)
+        .await?;
+
+        Ok(by_pair < self.per_pair && by_email < self.per_email && by_client < self.per_client)
     }
 
     /// Forgets this client's attempts at an address, once it has given the right password.
@@ -106,6 +114,28 @@ impl Limit {
             .await?;
         Ok(())
     }
+}
+
+/// Begins a transaction for which other attempts at this address, or by this client, wait.
+async fn lock<'c>(
+    connection: &'c mut AnyConnection,
+    email: &str,
+    client: &str,
+) -> sqlx::Result<Transaction<'c, Any>> {
+    if connection.backend_name() == "SQLite" {
+        return connection.begin_with("BEGIN IMMEDIATE").await;
+    }
+
+    // Always in this order, so that two attempts cannot wait for each other.
+    let mut transaction = connection.begin().await?;
+    for (kind, key) in [("email", email), ("client", client)] {
+        sqlx::query("SELECT 1 FROM pg_advisory_xact_lock(hashtext($1), hashtext($2))")
+            .bind(kind)
+            .bind(key)
+            .execute(&mut *transaction)
+            .await?;
+    }
+    Ok(transaction)
 }
 
 pub fn log_wrong_password(session: &SessionHandle, email: &str) {
