@@ -299,7 +299,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "newest",
-        why: "the quick tier passes with the newest dependencies that this Rust can build",
+        why: "with the newest dependencies that this Rust can build, each crate compiles alone and the quick tier passes",
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
