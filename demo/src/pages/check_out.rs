@@ -1,7 +1,6 @@
 //! Checking out, an action that requires a recent sign-in.
 
 use axum::extract::State;
-use serde::de::IgnoredAny;
 use session_core::SessionHandle;
 
 use super::authenticated::{Authenticated, refusal};
@@ -9,7 +8,7 @@ use super::notice::{Next, Notice};
 use super::redirect::{Destination, to};
 use crate::app::App;
 use crate::problem::Problem;
-use crate::shop::CART;
+use crate::shop::{self, CART};
 
 pub(crate) async fn check_out(
     State(app): State<App>,
@@ -23,7 +22,11 @@ pub(crate) async fn check_out(
 
 /// Orders what is in the cart. The caller has checked that the password was given recently.
 pub(super) async fn place_order(session: &SessionHandle) -> Result<Destination, Problem> {
-    let cart = session.remove::<IgnoredAny>(CART.name()).await?;
-    let notice = cart.map_or(Notice::NothingToOrder, |_| Notice::Ordered);
-    Ok(to("/", notice))
+    // Not `remove`, which would give the cart to each of several simultaneous requests.
+    let cart = session.take(CART).await?.unwrap_or_default();
+    if shop::lines(&cart).next().is_none() {
+        return Ok(to("/", Notice::NothingToOrder));
+    }
+
+    Ok(to("/", Notice::Ordered))
 }

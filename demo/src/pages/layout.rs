@@ -48,6 +48,9 @@ pub(crate) fn error(status: StatusCode, title: &str, detail: &str) -> Markup {
                     p.eyebrow { (status.as_u16()) }
                     h1 { (title) }
                     @if !detail.is_empty() { p.lead { "Details: " (detail) "." } }
+                    @if status == StatusCode::CONFLICT {
+                        p { "If you clicked twice, one click has counted." }
+                    }
                     p { a.button href="/" { "Back to the shop" } }
                 }
             }

@@ -100,7 +100,9 @@ impl Notice {
             Self::DeviceSignedOut => "That device is signed out.",
             Self::DeviceGone => "That device was signed out already.",
             Self::Ordered => "Thank you! Your order is on its way to nowhere; the cart is empty.",
-            Self::NothingToOrder => "Your cart is empty.",
+            Self::NothingToOrder => {
+                "Your cart is empty. If you clicked twice, the first click has placed your order."
+            }
             Self::SignInFirst => "Sign in first.",
             Self::SessionEnded => {
                 "Your session has expired, or was ended on another device. Please sign in."

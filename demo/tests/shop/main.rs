@@ -10,6 +10,7 @@ mod bad_input;
 mod cached_storage;
 mod clustered;
 mod cookie_jar;
+mod double_clicks;
 mod draining;
 mod faults;
 mod in_flight;

@@ -8,6 +8,7 @@ use sqlx::{Connection as _, Executor as _};
 use store_postgres::sqlx;
 use test_soak::{Durability, Kind, Machine};
 
+use crate::double_clicks;
 use crate::in_flight::InFlight;
 use crate::support::{Client, Server, eventually, now_ms, problem, set_cookies};
 
@@ -58,6 +59,8 @@ async fn two_servers_share(kind: Kind) {
     wipe_then_sign_in_on_the_same_session_object(&site).await;
     remembered_for_thirty_days_then_any_write(&site).await;
     a_new_secret_and_then_a_5xx(&site).await;
+    double_clicks::each_cart_is_ordered_once(&site.client().into()).await;
+    double_clicks::other_forms_count_once(&site.client().into()).await;
     the_store_is_killed(&mut site).await;
     the_store_hangs(&mut site).await;
 }

@@ -1,0 +1,101 @@
+//! Forms that are sent eight times at once. `shared_storage` runs these on two servers.
+
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use crate::support::{Client, Server};
+
+const CLICKS: usize = 8;
+const ADD_ASSAM: &str = "action=add&tea=assam";
+const ORDERED: &str = "/?notice=ordered";
+
+/// One browser, as a client of each of two servers.
+type Browser = [Client; 2];
+
+/// Sends a form to both servers in turn, and returns the addresses to which the responses lead.
+async fn click(browser: &Browser, path: &str, form: &str) -> Vec<String> {
+    let clients = browser.iter().cycle().take(CLICKS);
+    let responses = join_all(clients.map(|client| client.submit(path, form))).await;
+
+    let mut locations = Vec::new();
+    for response in responses {
+        assert!(!response.status().is_server_error(), "{response:?}");
+        let location = response.headers().get("location");
+        locations.extend(location.map(|location| location.to_str().unwrap().to_owned()));
+    }
+    locations
+}
+
+/// Does the same, and repeats it with the cookie from before. Returns how often `success` came.
+async fn successes(browser: &Browser, path: &str, form: &str, success: &str) -> usize {
+    let before = [browser[0].copy(), browser[1].copy()];
+    let mut locations = click(browser, path, form).await;
+    locations.extend(click(&before, path, form).await);
+
+    locations.retain(|location| location == success);
+    locations.len()
+}
+
+#[tokio::test]
+async fn the_demo_without_flags_orders_each_cart_once() {
+    let place = tempfile::tempdir().unwrap();
+    let server = Server::start_in(place.path(), &["--listen", "127.0.0.1:0"]);
+    let client = server.client();
+    each_cart_is_ordered_once(&[client.clone(), client]).await;
+}
+
+pub(crate) async fn each_cart_is_ordered_once(browser: &Browser) {
+    let [client, _] = browser;
+    let mut expected = vec!["/?notice=nothing-to-order"; CLICKS - 1];
+    expected.push(ORDERED);
+
+    for cart in 1..=100 {
+        client.sign_in("alice").await;
+        client.submit("/cart", ADD_ASSAM).await;
+
+        let mut locations = click(browser, "/check-out", "").await;
+        locations.sort();
+        assert_eq!(locations, expected, "cart {cart}");
+    }
+}
+
+pub(crate) async fn other_forms_count_once(browser: &Browser) {
+    let [client, _] = browser;
+    let user = async || client.subject().await.unwrap_or_default();
+
+    // Only in the cart does every click count.
+    client.submit("/cart", ADD_ASSAM).await;
+    click(browser, "/cart", ADD_ASSAM).await;
+    assert_eq!(client.entry("cart").await, json!({"assam": CLICKS + 1}));
+
+    client.sign_in("bob").await;
+    let success = "/devices?notice=signed-out-others";
+    assert_eq!(successes(browser, "/sign-out-others", "", success).await, 1);
+    assert_eq!(user().await, "bob");
+
+    let form = "password=builder&next=check-out";
+    assert_eq!(successes(browser, "/confirm", form, ORDERED).await, 1);
+
+    client.sign_in("bob").await;
+    client.submit("/support/act", "user=alice").await;
+    assert_eq!(
+        successes(browser, "/support/back", "", "/?notice=back").await,
+        1
+    );
+    assert_eq!(user().await, "bob");
+
+    click(browser, "/sign-out", "").await;
+    assert_eq!(client.cookie(), None);
+}
+
+#[tokio::test]
+async fn a_cart_that_was_emptied_is_not_ordered() {
+    let server = Server::lab();
+    let client = server.signed_in("alice").await;
+    client.submit("/cart", ADD_ASSAM).await;
+    client.submit("/cart", "action=remove&tea=assam").await;
+
+    let response = client.submit("/check-out", "").await;
+    assert_eq!(response.headers()["location"], "/?notice=nothing-to-order");
+    assert_eq!(client.entry("cart").await, Value::Null);
+}
