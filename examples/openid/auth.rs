@@ -129,23 +129,31 @@ pub async fn finish(
     Ok((Redirect::to(&attempt.return_to), tokens))
 }
 
-/// Removes the attempt with this `state`, and leaves those of other tabs.
+/// Removes the attempt with this `state`, and leaves those of other tabs. Of several simultaneous
+/// callbacks only one gets it: a provider may revoke the tokens if their code is redeemed twice.
 async fn take_attempt(session: &Session, state: &str) -> Result<Option<Attempt>, Error> {
-    let attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
-    let Some(attempt) = attempts.into_iter().find(|attempt| attempt.state == state) else {
-        return Ok(None);
-    };
+    let is_wanted = |attempt: &Attempt| attempt.state == state;
 
-    let remove = |attempts: Option<Vec<Attempt>>| {
+    // `update` would create a session for a request that has none.
+    let attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
+    if !attempts.iter().any(is_wanted) {
+        return Ok(None);
+    }
+
+    // The closure runs again if another request was faster. Only its last run is stored.
+    let mut taken = None;
+    let take = |attempts: Option<Vec<Attempt>>| {
         let mut attempts = attempts.unwrap_or_default();
-        attempts.retain(|attempt| attempt.state != state);
+        let position = attempts.iter().position(is_wanted);
+        taken = position.map(|position| attempts.remove(position));
         attempts
     };
-    session.update(ATTEMPTS, remove).await?;
-    Ok(Some(attempt))
+    session.update(ATTEMPTS, take).await?;
+    Ok(taken)
 }
 
-/// Signs out here, and then at the provider.
+/// Signs out here, and then at the provider. Let its form be sent only once: a second request no
+/// longer finds the ID token, without which some providers keep their session.
 pub async fn sign_out(
     session: Session,
     State(provider): State<Arc<Provider>>,
@@ -203,7 +211,7 @@ impl IntoResponse for Failure {
         let (status, text) = match self {
             Self::AlreadySignedIn(home) => return home.into_response(),
             Self::Other(error) => return error.into_response(),
-            Self::Expired => (StatusCode::FORBIDDEN, "This sign-in has expired."),
+            Self::Expired => (StatusCode::FORBIDDEN, "This sign-in is used or expired."),
             Self::Denied => (StatusCode::FORBIDDEN, "The sign-in was declined."),
             Self::Provider(error) => {
                 tracing::error!(error, "a call to the identity provider failed");

@@ -35,7 +35,8 @@ use self::provider::{Provider, redact};
 
 /// Stands for the single-page application.
 const PAGE: &str = "<!DOCTYPE html><pre id=reply></pre><a href=sign-in>Sign in</a>
-    <form method=post action=sign-out><button>Sign out</button></form>
+    <form method=post action=sign-out onsubmit='this.elements[0].disabled = true'>
+    <button>Sign out</button></form>
     <script type=module>reply.textContent = await (await fetch('api')).text()</script>";
 
 const GRANTED: Key<Granted> = Key::new("granted");

@@ -69,6 +69,8 @@ async fn account(user: SignedIn) -> Markup {
     html! {
         (DOCTYPE)
         p { "You are " (user.subject()) "." }
-        form method="post" action="sign-out" { button { "Sign out" } }
+        form method="post" action="sign-out" onsubmit="this.elements[0].disabled = true" {
+            button { "Sign out" }
+        }
     }
 }

@@ -4,6 +4,8 @@
 
 #[path = "bff.rs"]
 mod bff;
+#[path = "tests/double_clicks.rs"]
+mod double_clicks;
 #[path = "tests/vendors.rs"]
 mod vendors;
 #[path = "main.rs"]
@@ -270,6 +272,23 @@ impl StandIn {
         refresh_token: Option<&str>,
     ) -> Reply {
         let request = parameters(&arrive(browser, "/sign-in").await);
+        let callback = self.authorize(&request, claims, key, refresh_token);
+        let reply = arrive(browser, &callback).await;
+
+        let verifier = PkceCodeVerifier::new(self.form.lock().unwrap()["code_verifier"].clone());
+        let challenge = PkceCodeChallenge::from_code_verifier_sha256(&verifier);
+        assert_eq!(challenge.as_str(), request["code_challenge"]);
+        reply
+    }
+
+    /// Prepares the tokens for this authorization request, and returns the path of its callback.
+    fn authorize(
+        &self,
+        request: &HashMap<String, String>,
+        claims: Value,
+        key: &SigningKey,
+        refresh_token: Option<&str>,
+    ) -> String {
         let valid = json!({
             "iss": self.issuer, "aud": "shop", "sub": "alice", "nonce": request["nonce"],
             "iat": 0, "exp": u32::MAX,
@@ -278,13 +297,7 @@ impl StandIn {
         let id_token = key.signed(r#"{"alg":"EdDSA","kid":"1"}"#, &claims);
         self.grant_once(json!({ "id_token": id_token, "refresh_token": refresh_token }));
 
-        let callback = format!("/callback?code=1&state={}", request["state"]);
-        let reply = arrive(browser, &callback).await;
-
-        let verifier = PkceCodeVerifier::new(self.form.lock().unwrap()["code_verifier"].clone());
-        let challenge = PkceCodeChallenge::from_code_verifier_sha256(&verifier);
-        assert_eq!(challenge.as_str(), request["code_challenge"]);
-        reply
+        format!("/callback?code=1&state={}", request["state"])
     }
 }
 

@@ -108,14 +108,12 @@ async fn callback(
     State(app): State<App>,
     Query(query): Query<Callback>,
 ) -> Result<Response, Error> {
-    let mut attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
-    let position = attempts.iter().position(|(state, _)| *state == query.state);
-    let Some((position, code)) = position.zip(query.code) else {
+    let Some(code) = query.code else {
         return no_sign_in(&session).await;
     };
-
-    let (_, return_to) = attempts.remove(position);
-    session.insert(ATTEMPTS, &attempts).await?;
+    let Some(return_to) = take_attempt(&session, &query.state).await? else {
+        return no_sign_in(&session).await;
+    };
 
     let user = user(&app, &code).await.map_err(|error| {
         eprintln!("{error}");
@@ -129,6 +127,29 @@ async fn callback(
         .await?;
 
     Ok(Redirect::to(&return_to).into_response())
+}
+
+/// Removes the attempt with this `state`, and gives its return path to one callback, even if
+/// several arrive at once.
+async fn take_attempt(session: &Session, state: &str) -> Result<Option<String>, Error> {
+    let is_wanted = |(begun, _): &(String, String)| begun == state;
+
+    // `update` would create a session for a request that has none.
+    let attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
+    if !attempts.iter().any(is_wanted) {
+        return Ok(None);
+    }
+
+    // The closure runs again if another request was faster. Only its last run is stored.
+    let mut taken = None;
+    let take = |attempts: Option<Attempts>| {
+        let mut attempts = attempts.unwrap_or_default();
+        let position = attempts.iter().position(is_wanted);
+        taken = position.map(|position| attempts.remove(position));
+        attempts
+    };
+    session.update(ATTEMPTS, take).await?;
+    Ok(taken.map(|(_, return_to)| return_to))
 }
 
 /// Responds to a declined sign-in, or to a used callback, as from the back button.

@@ -1,9 +1,12 @@
 //! The ported examples do what they say.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use futures_util::future::join_all;
 use session_tower::testing::TestApp;
 use test_intercept::{Intercept, Script, Verb};
 
@@ -86,7 +89,12 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
 
 #[tokio::test]
 async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
-    let token = async || Json(serde_json::json!({"access_token": "secret"}));
+    let redeemed = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&redeemed);
+    let token = move || {
+        counter.fetch_add(1, Ordering::Relaxed);
+        async { Json(serde_json::json!({"access_token": "secret"})) }
+    };
     let user = async |headers: http::HeaderMap| {
         assert_eq!(headers["authorization"], "Bearer secret");
         Json(serde_json::json!({"id": 583231, "login": "octocat"}))
@@ -118,11 +126,19 @@ async fn ported_oauth2_keeps_who_comes_from_the_provider_in_its_table() {
 
         assert!(browser.get(&declined).await.text().contains("Try again"));
         assert_eq!(app.client().get(&first).await.status(), 403);
-        assert_eq!(browser.get(&first).await.location(), "/?a=1");
+
+        // Of eight simultaneous callbacks, one redeems the code.
+        let mut replies = join_all((0..8).map(|_| browser.get(&first))).await;
+        assert_eq!(redeemed.load(Ordering::Relaxed), 1);
+        replies.retain(|reply| !reply.text().contains("Try again"));
+        assert!(replies.iter().any(|reply| reply.location() == "/?a=1"));
+        assert!(replies.iter().all(|reply| reply.status() == 303));
+
         assert_eq!(browser.get(&second).await.location(), "/?a=2");
 
         // The back button.
         assert_eq!(browser.get(&first).await.location(), "/");
         assert_eq!(browser.get("/").await.text(), "You are user 1.");
+        assert_eq!(redeemed.swap(0, Ordering::Relaxed), 2);
     }
 }
