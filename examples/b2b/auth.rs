@@ -84,7 +84,7 @@ async fn code_form(session: Session) -> Reply {
 async fn code(session: Session, db: Data, form: Form<Code>) -> Reply {
     let attempt = session.try_second_factor::<User>().await?;
     if !db.accept_code(&attempt.user, &form.code).await? {
-        return Ok(pages::ask_again(pages::code()));
+        return Ok(pages::ask_for_another_code());
     }
     go(&attempt.finish("otp").await?)
 }

@@ -7,6 +7,16 @@ use session_tower::{Device, Error, SignInQuery};
 
 use super::db::{Membership, User};
 
+/// Ignores a second submit, for which the browser would discard the first response and its cookie.
+/// After 20 seconds, or the back button, the form works again.
+const SUBMIT_ONCE: &str = "
+    let submittedAt = 0;
+    addEventListener('pagehide', () => submittedAt = 0);
+    addEventListener('submit', event => {
+        if (Date.now() - submittedAt < 20000) event.preventDefault();
+        else submittedAt = Date.now();
+    });";
+
 pub type Reply = Result<Response, Error>;
 
 pub fn go(address: &str) -> Reply {
@@ -42,6 +52,7 @@ fn button(action: &str, text: &str) -> Markup {
 pub fn layout(is_impersonating: bool, messages: &[String], body: Markup) -> Markup {
     html! {
         (DOCTYPE) title { "B2B" }
+        script { (PreEscaped(SUBMIT_ONCE)) }
         @if is_impersonating {
             aside style="background: gold; padding: 1em" {
                 "You are impersonating a customer." (button("/back", "Go back"))
@@ -60,6 +71,12 @@ pub fn ask(form: Markup) -> Response {
 
 pub fn ask_again(form: Markup) -> Response {
     layout(false, &["That was wrong. Try again.".to_owned()], form).into_response()
+}
+
+/// A right code is refused too, if its form was sent twice.
+pub fn ask_for_another_code() -> Response {
+    let message = "That was wrong, or the code is already used. Try the next one.";
+    layout(false, &[message.to_owned()], code()).into_response()
 }
 
 /// The form has no `action`, so it posts to the address of its page, with `return_to`.

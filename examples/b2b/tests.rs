@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::body::Body;
+use futures_util::future::join_all;
 use http::Request;
 use serde_json::{Value, json};
 use session_tower::ManualClock;
@@ -92,6 +93,17 @@ fn actions(page: &str, prefix: &str) -> Vec<String> {
         .collect()
 }
 
+/// Sends a form eight times at once, and counts the responses that lead to `next`.
+async fn successes(browser: &TestClient, path: &str, form: &[(&str, &str)], next: &str) -> usize {
+    let mut replies = join_all((0..8).map(|_| browser.post(path, &form))).await;
+    for reply in &replies {
+        assert!(!reply.status().is_server_error(), "{reply:?}");
+    }
+
+    replies.retain(|reply| reply.location() == next);
+    replies.len()
+}
+
 fn remembered(name: &str) -> [(&str, &str); 3] {
     [
         ("name", name),
@@ -178,6 +190,41 @@ async fn the_second_factor_keeps_the_page_and_remember_me_and_takes_a_code_once(
 
     let user = world.db.user(BOB).await.unwrap().unwrap();
     assert!(!world.db.accept_code(&user, &code).await.unwrap());
+}
+
+#[tokio::test]
+async fn a_code_that_is_sent_eight_times_at_once_signs_in_once() {
+    let world = World::new().await;
+    let code = totp::code(KEY, totp::now());
+    let form = [("code", code.as_str())];
+
+    let bob = world.app.client();
+    bob.post("/sign-in", &remembered("bob")).await;
+    assert_eq!(successes(&bob, "/code", &form, "/").await, 1);
+    assert_eq!(who(&bob).await, "bob");
+
+    let other = world.app.client();
+    other.post("/sign-in", &remembered("bob")).await;
+    assert!(
+        other
+            .post("/code", &form)
+            .await
+            .text()
+            .contains("already used")
+    );
+    assert_eq!(who(&other).await, "nobody");
+}
+
+#[tokio::test]
+async fn a_form_that_replaces_the_cookie_counts_once_if_it_is_sent_eight_times_at_once() {
+    let world = World::new().await;
+    let sam = world.app.signed_in(SAM).await;
+
+    for (path, next) in [("/devices/others", "/devices"), ("/password", "/")] {
+        let form = [("password", "looking glass")];
+        assert_eq!(successes(&sam, path, &form, next).await, 1, "{path}");
+        assert_eq!(who(&sam).await, "sam", "{path}");
+    }
 }
 
 #[tokio::test]
