@@ -54,12 +54,18 @@ async fn two_servers_that_start_together_on_an_empty_postgresql_act_as_one() {
     let start = || Server::start(&folder, &settings);
     let (mut one, mut other) = tokio::join!(start(), start());
     let pool = PgPool::connect(&url).await.unwrap();
+    let clear = async || {
+        let clear = sqlx::query("TRUNCATE users, attempts CASCADE");
+        clear.execute(&pool).await.unwrap();
+    };
 
     in_turn(&mut one, &mut other).await;
-    let clear = sqlx::query("TRUNCATE users, attempts CASCADE");
-    clear.execute(&pool).await.unwrap();
-
     let mut servers = [one, other];
+
+    clear().await;
+    double_clicks(&mut servers, &pool).await;
+
+    clear().await;
     at_once(&mut servers, &pool).await;
     fifty_guesses(&servers).await;
     assert_eq!(folder.path().read_dir().unwrap().count(), 0);
@@ -84,34 +90,19 @@ async fn in_turn(one: &mut Server, other: &mut Server) {
 }
 
 async fn at_once(servers: &mut [Server; 2], pool: &PgPool) {
-    let ids = async |sql: &'static str| -> Vec<i64> {
-        sqlx::query_scalar(sql).fetch_all(pool).await.unwrap()
-    };
-
     let sign_ups = servers
         .iter_mut()
         .map(|server| server.ask_for_link("/sign-up", ALICE, "/welcome/"));
     let links = join_all(sign_ups).await;
     choose_on_both(servers, &links[0]).await;
-    assert_eq!(ids("SELECT id FROM users").await.len(), 1);
+    assert_eq!(ids(pool, "SELECT id FROM users").await.len(), 1);
 
     let reset = servers[0].ask_for_link("/forgot", ALICE, "/reset/").await;
-    let alice = choose_on_both(servers, &reset).await;
-
-    let invited = post_to_both(servers, "/team", &alice, &[("email", BOB)]).await;
-    assert_eq!(invited, [303, 303]);
-    let invitations = ids("SELECT id FROM invitations").await;
-    assert_eq!(invitations.len(), 1);
-
-    let links = join_all(servers.iter_mut().map(|server| server.link("/welcome/"))).await;
-    let bob = cookie(&servers[1].choose(&links[0], PASSWORDS[0]).await);
-    let accept = format!("/team/{}/accept", invitations[0]);
-    assert_eq!(post_to_both(servers, &accept, &bob, &[]).await, [303, 422]);
-    assert_eq!(ids("SELECT member FROM members").await.len(), 1);
+    choose_on_both(servers, &reset).await;
 }
 
-/// Gives each server another password for Alice, and signs her in with the only one that counts.
-async fn choose_on_both(servers: &[Server; 2], link: &str) -> String {
+/// Gives each server another password for Alice. Only one of them counts.
+async fn choose_on_both(servers: &[Server; 2], link: &str) {
     let choices = [0, 1].map(|index| servers[index].choose(link, PASSWORDS[index]));
     let replies = join_all(choices).await;
     assert_eq!(sorted_statuses(&replies), [303, 403]);
@@ -119,31 +110,133 @@ async fn choose_on_both(servers: &[Server; 2], link: &str) -> String {
     let winner = usize::from(replies[1].status() == 303);
     let refused = servers[0].sign_in(PASSWORDS[1 - winner]).await;
     assert_eq!(refused.status(), 422);
-    cookie(&servers[1].sign_in(PASSWORDS[winner]).await)
-}
-
-async fn post_to_both(
-    servers: &[Server; 2],
-    path: &str,
-    cookie: &str,
-    form: &[(&str, &str)],
-) -> Vec<u16> {
-    let posts = servers.iter().map(|server| server.post(path, cookie, form));
-    sorted_statuses(&join_all(posts).await)
+    assert_eq!(servers[1].sign_in(PASSWORDS[winner]).await.status(), 303);
 }
 
 async fn fifty_guesses(servers: &[Server; 2]) {
-    let guesses = |count| (0..count).map(|index: usize| servers[index % 2].sign_in("a guess"));
-    let mut replies = join_all(guesses(50)).await;
-
-    // Simultaneous guesses can refuse each other, so use up what they have left of the limit.
-    for guess in guesses(10) {
-        replies.push(guess.await);
-    }
+    let guesses = (0..50).map(|index| servers[index % 2].sign_in("a guess"));
     assert_eq!(
-        sorted_statuses(&replies),
-        [vec![422; 10], vec![429; 50]].concat()
+        sorted_statuses(&join_all(guesses).await),
+        [vec![422; 10], vec![429; 40]].concat()
     );
+}
+
+/// Each form is sent eight times at once, and then again with the cookie from before.
+async fn double_clicks(servers: &mut [Server; 2], pool: &PgPool) {
+    let [first, second] = PASSWORDS;
+    let address = [("email", ALICE)];
+    let password = [("password", first), ("again", first)];
+    let mut alice = Browser::default();
+    let mut bob = Browser::default();
+
+    alice
+        .click(servers, "/sign-up", &address, (3, "/sign-in"))
+        .await;
+    let welcome = mailed(servers, "/welcome/", 3).await;
+    alice.click(servers, &welcome, &password, (1, "/")).await;
+    alice.assert_signed_in(servers).await;
+
+    let mut phone = Browser::default();
+    phone
+        .click(servers, "/magic", &address, (3, "/sign-in"))
+        .await;
+    let magic = mailed(servers, "/magic/", 3).await;
+    phone.click(servers, &magic, &[], (1, "/")).await;
+    phone.assert_signed_in(servers).await;
+
+    alice
+        .click(servers, "/team", &[("email", BOB)], (3, "/team"))
+        .await;
+    let welcome = mailed(servers, "/welcome/", 3).await;
+    bob.click(servers, &welcome, &password, (1, "/team")).await;
+    let invitations = ids(pool, "SELECT id FROM invitations").await;
+    assert_eq!(invitations.len(), 1);
+    let accept = format!("/team/{}/accept", invitations[0]);
+    bob.click(servers, &accept, &[], (1, "/team")).await;
+    assert_eq!(ids(pool, "SELECT member FROM members").await.len(), 1);
+
+    let change = [("email", "robert@example.com"), ("current", first)];
+    bob.cookie = cookie(&servers[0].post("/email", &bob.cookie, &change).await);
+    for step in ["/email/approve/", "/email/"] {
+        let link = mailed(servers, step, 1).await;
+        bob.click(servers, &link, &[], (1, "/")).await;
+        bob.assert_signed_in(servers).await;
+    }
+    bob.click(servers, "/delete", &[("current", first)], (1, "/goodbye"))
+        .await;
+    assert_eq!(ids(pool, "SELECT id FROM users").await.len(), 1);
+
+    let change = [("current", first), ("password", second), ("again", second)];
+    alice.click(servers, "/password", &change, (1, "/")).await;
+    alice.assert_signed_in(servers).await;
+
+    alice
+        .click(servers, "/forgot", &address, (3, "/sign-in"))
+        .await;
+    let reset = mailed(servers, "/reset/", 3).await;
+    alice
+        .click(servers, &reset, &password, (1, "/sign-in"))
+        .await;
+    assert_eq!(servers[0].sign_in(first).await.status(), 303);
+}
+
+#[derive(Default)]
+struct Browser {
+    cookie: String,
+}
+
+impl Browser {
+    /// Sends a form nine times, and checks how many responses lead to the page of its success.
+    async fn click(
+        &mut self,
+        servers: &[Server; 2],
+        path: &str,
+        form: &[(&str, &str)],
+        (successes, page): (usize, &str),
+    ) {
+        let before = self.cookie.clone();
+        let posts = (0..8).map(|index| servers[index % 2].post(path, &before, form));
+        let mut replies = join_all(posts).await;
+        if let Some(newest) = replies.iter().rev().find_map(set_cookie) {
+            self.cookie = newest;
+        }
+        replies.push(servers[0].post(path, &before, form).await);
+
+        let is_success = |reply: &&Response| {
+            let location = reply.headers().get("location");
+            location.is_some_and(|url| url.to_str().unwrap().split('?').next() == Some(page))
+        };
+        let statuses = sorted_statuses(&replies);
+        assert!(
+            statuses.iter().all(|status| *status < 500),
+            "{path}: {statuses:?}"
+        );
+        assert_eq!(
+            replies.iter().filter(is_success).count(),
+            successes,
+            "{path}: {statuses:?}"
+        );
+    }
+
+    async fn assert_signed_in(&self, servers: &[Server; 2]) {
+        assert_eq!(servers[1].get("/", &self.cookie).await.status(), 200);
+    }
+}
+
+/// Waits until the servers have mailed `count` links with this prefix, and returns the last.
+async fn mailed([one, other]: &mut [Server; 2], prefix: &str, count: usize) -> String {
+    let mut link = String::new();
+    for _ in 0..count {
+        link = tokio::select! {
+            link = one.link(prefix) => link,
+            link = other.link(prefix) => link,
+        };
+    }
+    link
+}
+
+async fn ids(pool: &PgPool, sql: &'static str) -> Vec<i64> {
+    sqlx::query_scalar(sql).fetch_all(pool).await.unwrap()
 }
 
 #[tokio::test]
@@ -212,8 +305,12 @@ fn sorted_statuses(replies: &[Response]) -> Vec<u16> {
 
 fn cookie(reply: &Response) -> String {
     assert_eq!(reply.status(), 303);
-    let header = reply.headers()["set-cookie"].to_str().unwrap();
-    header.split(';').next().unwrap().to_owned()
+    set_cookie(reply).unwrap()
+}
+
+fn set_cookie(reply: &Response) -> Option<String> {
+    let header = reply.headers().get("set-cookie")?.to_str().unwrap();
+    header.split(';').next().map(str::to_owned)
 }
 
 /// A process of `accounts`, which prints its mail.

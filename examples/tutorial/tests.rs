@@ -3,9 +3,8 @@
 // Not a module, because the handlers are private.
 include!("main.rs");
 
-#[tokio::test]
-async fn a_password_needs_eight_characters_and_a_space_after_the_address_does_not_matter() {
-    let (_folder, file, store) = crate::database().await;
+async fn start() -> (tempfile::TempDir, session_tower::testing::TestApp) {
+    let (folder, file, store) = crate::database().await;
     let db = Db(SqlitePool::connect(&format!("sqlite:{file}"))
         .await
         .unwrap());
@@ -18,7 +17,28 @@ async fn a_password_needs_eight_characters_and_a_space_after_the_address_does_no
             .layer(SessionLayer::for_site(sessions, &crate::site()))
             .with_state(db)
     });
+    (folder, app)
+}
 
+#[tokio::test]
+async fn a_sign_up_that_is_sent_eight_times_at_once_makes_one_account() {
+    let (_folder, app) = start().await;
+    let browser = app.client();
+    let form = [("email", "alice@example.com"), ("password", "wonderland")];
+
+    let clicks = (0..8).map(|_| browser.post("/sign-up", &form));
+    let mut replies = futures_util::future::join_all(clicks).await;
+    replies.push(app.client().post("/sign-up", &form).await);
+
+    replies.retain(|reply| !reply.text().contains("This email is taken."));
+    assert_eq!(replies.len(), 1);
+    assert_eq!(replies[0].location(), "/");
+    assert_eq!(app.sessions().devices_of(1).await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn a_password_needs_eight_characters_and_a_space_after_the_address_does_not_matter() {
+    let (_folder, app) = start().await;
     for (path, email, password, status) in [
         ("/sign-up", "alice@example.com", "密码字", 200),
         ("/sign-up", "alice@example.com ", "wonderland", 303),

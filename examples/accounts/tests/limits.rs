@@ -78,7 +78,7 @@ async fn simultaneous_guesses_of_many_clients_are_limited_and_mail_still_signs_i
         .iter()
         .map(|client| attempt(&site, client, ALICE, "x"));
     let statuses = join_all(guesses).await;
-    assert!(statuses.iter().filter(|status| **status == 422).count() <= 30);
+    assert_eq!(statuses.iter().filter(|status| **status == 422).count(), 30);
 
     let link = site.ask_for_link("/magic", ALICE).await;
     let browser = site.app.client();
@@ -115,6 +115,21 @@ async fn every_form_that_sends_mail_is_limited() {
         let form = [("email", format!("{number}@example.com"))];
         let status = alice.post("/forgot", &form).await.status();
         assert_eq!(status, if number <= 30 { 303 } else { 429 });
+    }
+}
+
+#[tokio::test]
+async fn simultaneous_requests_for_mail_get_neither_more_nor_less_than_the_limit() {
+    let (mut site, alice) = Accounts::start().await;
+    for path in ["/sign-up", "/forgot", "/magic", "/team"] {
+        let replies = join_all((0..8).map(|_| alice.post(path, &[("email", BOB)]))).await;
+        let mut statuses = Vec::from_iter(replies.iter().map(|reply| reply.status()));
+        statuses.sort();
+        assert_eq!(statuses, [303, 303, 303, 429, 429, 429, 429, 429], "{path}");
+
+        for _ in 0..3 {
+            site.mail(BOB).await;
+        }
     }
 }
 
