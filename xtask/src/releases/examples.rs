@@ -15,9 +15,10 @@ const PAGES: &str = "examples";
 const TESTS: &str = "examples/tests/main.rs";
 
 /// Git's patterns for these tests and programs.
-const PROGRAMS: [&str; 6] = [
+const PROGRAMS: [&str; 7] = [
     "examples/*.rs",
     ":!examples/openid",
+    ":!examples/passkeys",
     ":!examples/phone.rs",
     ":!examples/tests/accounts_*.rs",
     ":!examples/tests/django.rs",

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use chromiumoxide::Command;
 use chromiumoxide::browser::{Browser, BrowserConfig};
 use chromiumoxide::cdp::browser_protocol::browser::BrowserContextId;
 use chromiumoxide::cdp::browser_protocol::dom::{
@@ -267,6 +268,12 @@ impl Tab {
             .await
             .result
             .cookies
+    }
+
+    /// Sends a command of the DevTools protocol.
+    pub(crate) async fn execute<C: Command>(&self, command: C) -> C::Response {
+        let name = command.identifier();
+        with_timeout(&name, self.page.execute(command)).await.result
     }
 
     /// Lets service workers start. The driver attaches to them as a debugger, which pauses them.

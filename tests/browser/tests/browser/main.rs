@@ -11,6 +11,7 @@ mod htmx;
 mod lab;
 mod morning;
 mod other_sites;
+mod passkeys;
 mod people;
 mod server;
 mod shop;

@@ -1,0 +1,45 @@
+//! The program and its settings.
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use tempfile::TempDir;
+
+/// Starts the program and stops it again. Returns its address, or its complaint.
+fn start(folder: &TempDir, settings: &[(&str, &str)]) -> Result<String, String> {
+    let mut program = Command::new(env!("CARGO_BIN_EXE_passkeys"))
+        .current_dir(folder)
+        .env_clear()
+        .env("LISTEN", "127.0.0.1:0")
+        .envs(settings.iter().copied())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+
+    let mut lines = BufReader::new(program.stdout.take().unwrap()).lines();
+    let address = lines.find_map(|line| line.ok().filter(|line| line.starts_with("http")));
+    program.kill().unwrap();
+
+    let errors = program.wait_with_output().unwrap().stderr;
+    address.ok_or(String::from_utf8(errors).unwrap())
+}
+
+#[test]
+fn it_starts_on_localhost_without_any_setting() {
+    let folder = TempDir::new().unwrap();
+    assert_eq!(start(&folder, &[]).unwrap(), "http://localhost:3000/");
+
+    for file in ["passkeys.db", "passkeys-sessions.db"] {
+        assert!(folder.path().join(file).exists(), "{file}");
+    }
+}
+
+#[test]
+fn it_refuses_an_address_at_which_it_would_not_work() {
+    let folder = TempDir::new().unwrap();
+    for address in ["http://127.0.0.1:3000", "https://app.test/shop"] {
+        let error = start(&folder, &[("SITE_URL", address)]).unwrap_err();
+        assert!(error.contains("SITE_URL needs a domain"), "{error}");
+    }
+}
