@@ -2,10 +2,34 @@
 
 use std::time::Duration;
 
-use http::Request;
-use test_recipes::{Browser, listen};
+use dioxus::server::FullstackState;
+use http::{Method, Request};
+use session_tower::testing::TestApp;
+use test_recipes::{Browser, World, listen, recipe};
 use tokio::net::TcpStream;
 use tokio::process::Command;
+
+recipe!("other-frameworks/dioxus-1.rs");
+
+#[tokio::test]
+async fn an_outage_is_a_503_and_no_sign_out() {
+    let world = World::default();
+    let router = axum::Router::new()
+        .register_server_functions()
+        .layer(world.layer())
+        .with_state(FullstackState::headless());
+    let app = TestApp::with_sessions(world.sessions.clone(), |_| router);
+    let alice = app.signed_in("alice").await;
+
+    world.begin_outage();
+    let no_arguments = serde_json::json!({});
+    let visit = alice.json(Method::POST, "/api/visit", &no_arguments).await;
+    assert_eq!(visit.status(), 503);
+    assert_eq!(alice.get("/api/me").await.status(), 503);
+
+    world.store.heal();
+    assert_eq!(alice.get("/api/me").await.json::<String>(), "alice");
+}
 
 #[tokio::test]
 async fn server_functions_have_the_session() {

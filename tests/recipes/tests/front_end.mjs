@@ -18,7 +18,8 @@ const server = createServer(async (request, response) => {
     proxy.web(request, response);
   } else if (request.url === "/rendered") {
     const headers = new Headers();
-    const user = await userOf(`${API}/api`, { headers: new Headers(request.headers) }, headers);
+    const incoming = { headers: new Headers(request.headers) };
+    const user = await userOf(`${API}/api`, incoming, headers).catch((error) => error.message);
     response.writeHead(200, [...headers].flat()).end(String(user));
   } else if (request.url === "/report") {
     console.log(await text(request));

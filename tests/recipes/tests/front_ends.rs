@@ -101,6 +101,23 @@ async fn a_rendering_server_passes_a_renewed_cookie_on() {
     assert_eq!(setup.run(steps).await, "true renewed alice");
 }
 
+#[tokio::test]
+async fn an_outage_is_neither_a_sign_out_nor_a_wrong_password() {
+    let steps = r#"
+        await signIn(api, "alice", "wonderland"),
+        (await fetch("/api/outage")).ok,
+        await currentUser(api).catch((error) => error.message),
+        await signIn(api, "alice", "wonderland").catch((error) => error.message),
+        await (await fetch("/rendered")).text(),
+    "#;
+    let setup = Setup {
+        page_host: "localhost",
+        ..Setup::default()
+    };
+    let expected = "true true HTTP 503 HTTP 503 HTTP 503";
+    assert_eq!(setup.run(steps).await, expected);
+}
+
 #[derive(Default)]
 struct Setup {
     page_host: &'static str,
@@ -155,7 +172,10 @@ impl Setup {
 
     fn api(&self, page_origin: &str, own_origin: Option<&str>) -> Router {
         let World {
-            sessions, clock, ..
+            sessions,
+            clock,
+            db,
+            ..
         } = World::default();
         let origin = own_origin.unwrap_or(page_origin);
         let site = Site::new(origin).or_else(|_| Site::allowing_http(origin));
@@ -173,12 +193,14 @@ impl Setup {
             async |_: Current<User>, socket: WebSocketUpgrade| socket.on_upgrade(async |_| {});
         let cookie = async |headers: http::HeaderMap| headers["cookie"].as_bytes().to_vec();
         let wait = move || async move { clock.advance(Duration::from_secs(16 * 60)) };
+        let outage = move || async move { db.users.set_down(true) };
         Router::new()
             .route("/api/sign-in", post(sign_in))
             .route("/api/me", get(async |user: Current<User>| user.0.name))
             .route("/api/socket", get(socket))
             .route("/api/cookie", get(cookie))
             .route("/api/wait", get(wait))
+            .route("/api/outage", get(outage))
             .layer(layer)
             .layer(CorsLayer::very_permissive())
     }

@@ -8,9 +8,11 @@ use loco_rs::environment::Environment;
 use loco_rs::task::Tasks;
 use serde_json::json;
 use session_tower::Session;
-use test_recipes::{Browser, listen, recipe};
+use session_tower::testing::TestApp;
+use test_recipes::{Browser, World, listen, recipe};
 
 recipe!("other-frameworks/loco-1.rs");
+recipe!("other-frameworks/loco-2.rs");
 
 #[tokio::test]
 async fn sessions_are_kept_in_the_applications_database() {
@@ -45,11 +47,26 @@ async fn sessions_are_kept_in_the_applications_database() {
     }
     assert_eq!(browser.post("cross-site", "/visit", "").await.status(), 403);
 
+    assert_eq!(browser.get("/no/such/page").await.status(), 404);
+
     let tables = loco_rs::db::get_tables(&app.app_context.db).await.unwrap();
     assert!(
         tables.iter().any(|name| name.contains("session")),
         "{tables:?}"
     );
+}
+
+#[tokio::test]
+async fn a_handler_keeps_the_status_of_an_outage() {
+    let world = World::default();
+    let router = axum::Router::new().route("/sign-out", post(sign_out));
+    let app = TestApp::with_sessions(world.sessions.clone(), |_| router.layer(world.layer()));
+    let alice = app.signed_in("alice").await;
+    let bob = app.signed_in("bob").await;
+
+    assert_eq!(alice.post("/sign-out", &()).await.location(), "/");
+    world.begin_outage();
+    assert_eq!(bob.post("/sign-out", &()).await.status(), 503);
 }
 
 async fn visit(session: Session) -> Result<String, session_tower::Error> {

@@ -7,9 +7,10 @@ use session_tower::SessionHandle;
 use test_recipes::{User, World, listen, recipe};
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response};
 
 recipe!("without-axum/tonic-1.rs");
+recipe!("without-axum/tonic-2.rs");
 
 const PATH: &str = "/Test/Call";
 
@@ -37,15 +38,23 @@ async fn a_client_signs_in_by_metadata() {
 
     let foreign = call(server, "read", "sec-fetch-site", "cross-site").await;
     assert_eq!(foreign.unwrap_err().code(), Code::PermissionDenied);
+    let anonymous = call(server, "read", "cookie", "").await;
+    assert_eq!(anonymous.unwrap_err().code(), Code::Unauthenticated);
+
     world.begin_outage();
     let unsaved = call(server, "edit and fail", "cookie", "").await;
     assert_eq!(unsaved.unwrap_err().code(), Code::Unavailable);
+    for message in ["read", "sign out"] {
+        let failed = call(server, message, "cookie", cookie).await;
+        assert_eq!(failed.unwrap_err().code(), Code::Unavailable, "{message}");
+    }
 }
 
 async fn method(request: Request<String>) -> Result<Response<String>, Status> {
     let session = request.extensions().get::<SessionHandle>().unwrap();
     match request.get_ref().as_str() {
         "sign in" => session.sign_in_as(&User::new("alice")).await.unwrap(),
+        "sign out" => session.sign_out().await.map_err(fail)?,
         "edit and fail" => {
             session.insert("n", &1).await.unwrap();
             return Err(Status::internal("on purpose"));
@@ -53,7 +62,8 @@ async fn method(request: Request<String>) -> Result<Response<String>, Status> {
         _ => {}
     }
 
-    let subject = session.subject().await.unwrap().unwrap_or_default();
+    let subject = session.subject().await.map_err(fail)?;
+    let subject = subject.ok_or(SessionError::NotSignedIn).map_err(fail)?;
     let n: Option<u32> = session.get("n").await.unwrap();
     Ok(Response::new(format!("{subject} {n:?}")))
 }

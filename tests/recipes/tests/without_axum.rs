@@ -1,4 +1,4 @@
-//! One sign-in on each of the HTTP frameworks that do not build on axum.
+//! A sign-in and a sign-out on each of the HTTP frameworks that do not build on axum.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -7,13 +7,15 @@ use http::StatusCode;
 use session_tower::{Problem, SessionError, SessionHandle};
 use test_recipes::{Browser, Db, User, World};
 
+const LOGIN: &str = "name=alice&password=wonderland";
+
 async fn check_sign_in(world: World, server: SocketAddr) {
     let mut browser = Browser::new(server);
     assert_eq!(browser.get("/me").await.status(), 401);
 
     for (from, password, status) in [
-        ("same-origin", "wrong", 401),
-        ("same-origin", "wonderland", 200),
+        ("same-origin", "wrong", 422),
+        ("same-origin", "wonderland", 303),
         ("cross-site", "wrong", 403),
         ("same-origin", "panic", 500),
     ] {
@@ -21,36 +23,80 @@ async fn check_sign_in(world: World, server: SocketAddr) {
         let response = browser.post(from, "/sign-in", &form).await;
         assert_eq!(response.status(), status, "{from} {password}");
 
-        // A response that has not used the session gets no caching headers.
-        if status == 401 {
+        if status == 422 {
+            assert_eq!(response.body(), "Wrong name or password");
+            // A response that has not used the session gets no caching headers.
             assert!(!response.headers().contains_key("vary"));
         }
     }
     world.assert_address_was_logged();
+    assert_eq!(browser.get("/no/such/page").await.status(), 404);
 
     world.begin_outage();
     assert_eq!(browser.get("/me").await.status(), 503);
+    assert_eq!(browser.get("/no/such/page").await.status(), 404);
     world.store.heal();
     assert_eq!(browser.get("/me").await.body(), "alice");
+
+    check_sign_out(&world, &mut browser).await;
 }
 
-/// The handler for recipes that show none: signs in with a form, and returns the user's name.
+async fn check_sign_out(world: &World, browser: &mut Browser) {
+    let response = browser.post("same-origin", "/sign-out", "leave=1").await;
+    assert_eq!(response.status(), 303);
+    assert_eq!(browser.get("/me").await.status(), 401);
+
+    // During an outage it fails, but still removes the cookie.
+    browser.post("same-origin", "/sign-in", LOGIN).await;
+    world.begin_outage();
+    let response = browser.post("same-origin", "/sign-out", "leave=1").await;
+    assert_eq!(response.status(), 503);
+    world.store.heal();
+    assert_eq!(browser.get("/me").await.status(), 401);
+}
+
+async fn check_return_to(server: SocketAddr) {
+    for (field, expected) in [
+        ("", "/"),
+        ("&return_to=/orders%3Fq%3Da%2520b|c", "/orders?q=a%20b|c"),
+        ("&return_to=//other.test", "/"),
+        ("&return_to=https://other.test", "/"),
+        ("&return_to=/a%0Ab", "/"),
+    ] {
+        let form = format!("{LOGIN}{field}");
+        let mut browser = Browser::new(server);
+        let response = browser.post("same-origin", "/sign-in", &form).await;
+        assert_eq!(response.headers()["location"], expected, "{field}");
+    }
+
+    // `return_path` accepts this, but it is no valid URI.
+    let form = format!("{LOGIN}&return_to=/<a>");
+    let mut browser = Browser::new(server);
+    let response = browser.post("same-origin", "/sign-in", &form).await;
+    assert_eq!(response.status(), 303);
+}
+
+/// The handler for recipes that show none. The form says whether to sign in or out. Without one,
+/// it returns the user's name.
 async fn handle(session: SessionHandle, form: HashMap<String, String>) -> (StatusCode, String) {
-    let user = async {
-        let Some(password) = form.get("password") else {
-            return session.user::<User>().await;
-        };
-        let user = Db::default().verify(&form["name"], password).await.unwrap();
-        let user = user.ok_or(SessionError::NotSignedIn)?;
-        session.sign_in_as(&user).await?;
-        Ok(Some(user))
+    let response = async {
+        if let Some(password) = form.get("password") {
+            let Some(user) = Db::default().verify(&form["name"], password).await.unwrap() else {
+                let text = "Wrong name or password".into();
+                return Ok((StatusCode::UNPROCESSABLE_ENTITY, text));
+            };
+            session.sign_in_as(&user).await?;
+        } else if form.contains_key("leave") {
+            session.sign_out().await?;
+        } else {
+            let user: User = session.user().await?.ok_or(SessionError::NotSignedIn)?;
+            return Ok((StatusCode::OK, user.name));
+        }
+        Ok((StatusCode::SEE_OTHER, String::new()))
     };
 
-    match user.await {
-        Ok(Some(user)) => (StatusCode::OK, user.name),
-        Ok(None) => (StatusCode::UNAUTHORIZED, String::new()),
-        Err(error) => (Problem::from(&error).status(), String::new()),
-    }
+    let fail = |error: SessionError| (Problem::from(&error).status(), String::new());
+    response.await.unwrap_or_else(fail)
 }
 
 mod on_poem {
@@ -69,6 +115,7 @@ mod on_poem {
         tokio::spawn(Server::new_with_acceptor(acceptor).run(app));
 
         super::check_sign_in(world, address).await;
+        super::check_return_to(address).await;
     }
 }
 
@@ -86,6 +133,7 @@ mod on_rocket {
         tokio::spawn(serve_rocket(listener, app));
 
         super::check_sign_in(world, address).await;
+        super::check_return_to(address).await;
     }
 }
 
@@ -138,8 +186,7 @@ mod on_salvo {
         tokio::spawn(Server::new(TcpAcceptor::try_from(listener).unwrap()).serve(app));
 
         let mut browser = super::Browser::new(address);
-        let form = "name=alice&password=wonderland";
-        browser.post("same-origin", "/sign-in", form).await;
+        browser.post("same-origin", "/sign-in", super::LOGIN).await;
         let response = browser.post("same-origin", "/reset", "").await;
         assert_eq!(response.status(), 200);
     }
@@ -153,9 +200,10 @@ mod on_warp {
 
     #[tokio::test]
     async fn a_user_signs_in() {
-        let routes = warp::ext::get::<session_tower::SessionHandle>()
+        let routes = warp::path!(String)
+            .and(warp::ext::get::<session_tower::SessionHandle>())
             .and(warp::body::form())
-            .then(super::handle)
+            .then(|_page, session, form| super::handle(session, form))
             .map(|(status, text)| warp::reply::with_status(text, status).into_response())
             .boxed();
 
