@@ -56,7 +56,7 @@ enum Fault {
 /// A table in memory, under one lock.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Table {
-    rows: Arc<AsyncMutex<Rows>>,
+    pub(crate) rows: Arc<AsyncMutex<Rows>>,
     fault: Arc<Mutex<Option<(Method, usize, Fault)>>>,
     pub(crate) clock: ManualClock,
 }

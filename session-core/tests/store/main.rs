@@ -12,5 +12,6 @@ mod logins;
 mod optimistic;
 mod overload;
 mod record;
+mod sharding_row;
 mod spellings;
 mod timestamps;

@@ -221,6 +221,22 @@ async fn the_store_of_the_unkeyed_alias_is_needed_only_if_a_server_writes_that()
     }
 }
 
+/// Released servers write and look for exactly this entry.
+#[tokio::test(start_paused = true)]
+async fn the_announcement_of_unkeyed_aliases_does_not_change() {
+    let stores = scripted();
+    let before = started_before(SHARDED[0], &stores).await;
+    before.abilities().status.unwrap().status().await.unwrap();
+
+    let mut announced = Vec::new();
+    for store in &stores {
+        for (_, record) in store.sessions_of(&subject("session:keys")).await.unwrap() {
+            announced.extend(record.get("session:unkeyed-aliases").map(str::to_owned));
+        }
+    }
+    assert_eq!(announced, ["null"]);
+}
+
 /// Lists and revokes a user's sessions while the other store hangs. Returns the time that each
 /// took.
 async fn wait_beside_a_hanging_store(stack: Stack, user: &str, hanging: usize) -> [Duration; 2] {

@@ -7,8 +7,9 @@ use session_core::store::{Change, NewRecord, Remember, SessionId, Subject};
 use session_core::{JsonText, Timeouts};
 
 use super::support::{NOW, change, create, hash, link, pair, replica, talk};
+use crate::replica::horizon::BEYOND_HORIZON;
 use crate::replica::{Effects, LookedUp, Now, Presence, Replica, ReplicaOptions};
-use crate::state::{Incarnation, State};
+use crate::state::{Incarnation, Live, State};
 
 /// Closes the link, and makes `one` stop waiting for `other`.
 fn drops(one: &mut Replica, other: &mut Replica) {
@@ -144,6 +145,16 @@ fn after_a_loss_only_the_tombstones_of_replaced_visitors_are_collected() {
         replica.tick(after(300), effects);
         let is_kept = ends.map(|(id, _)| replica.state_of(id).is_some());
         assert_eq!(is_kept, [false, true, true]);
+    }
+}
+
+/// Released nodes send and expect exactly this register.
+#[test]
+fn the_note_of_a_creation_does_not_change() {
+    for (created, bytes) in [(0x0102_0304, [1, 2, 3, 4]), (BEYOND_HORIZON, [0xff; 4])] {
+        let note = Live::note_creation(NOW.wall, created);
+        assert_eq!(*note.opaque[&66], bytes);
+        assert_eq!(note.creation_note(), Some(created));
     }
 }
 
