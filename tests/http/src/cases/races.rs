@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use http::{Response, StatusCode, request};
 use hyper::body::Incoming;
 use session_core::{LimitPolicy, SessionError, SessionHandle, SignIn, SignInLimit};
-use tokio::sync::oneshot;
+use tokio::sync::{Barrier, oneshot};
 
 use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
 use crate::site::IntoResponse;
@@ -19,6 +20,8 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         two_requests_keep_each_others_entries,
         a_hundred_increments_beside_other_writes_make_a_hundred,
+        of_eight_requests_that_take_an_entry_one_gets_it,
+        a_taken_entry_stays_taken_if_its_handler_fails,
         fifty_sign_ins_at_once_leave_three_sessions_and_they_are_the_ones_listed,
         a_cookie_that_is_set_while_all_are_signed_out_works_exactly_if_it_is_listed,
         a_late_response_leaves_a_newer_cookie_alone,
@@ -104,6 +107,43 @@ async fn a_hundred_increments_beside_other_writes_make_a_hundred(given: Given) {
     assert_eq!(world.n(&visitor).await, Some(100));
     let names = world.play(with(get("/"), &visitor), names).await;
     assert_eq!(text(names).await.split(' ').count(), 21);
+}
+
+async fn of_eight_requests_that_take_an_entry_one_gets_it(given: Given) {
+    let world = given.world().await;
+    let visitor = world.visitor().await;
+
+    let all_have_loaded = Arc::new(Barrier::new(8));
+    let requests = (0..8).map(|_| {
+        let all_have_loaded = Arc::clone(&all_have_loaded);
+        world.play(with(post("/"), &visitor), async move |session| {
+            session.id().await?;
+            all_have_loaded.wait().await;
+
+            Ok(match session.take::<u32>("n").await? {
+                Some(_) => StatusCode::CREATED,
+                None => StatusCode::OK,
+            })
+        })
+    });
+
+    let responses = join_all(requests).await;
+    let mut statuses: Vec<_> = responses.iter().map(Response::status).collect();
+    statuses.sort();
+    assert_eq!(statuses, [200, 200, 200, 200, 200, 200, 200, 201]);
+    assert_eq!(world.n(&visitor).await, None);
+}
+
+async fn a_taken_entry_stays_taken_if_its_handler_fails(given: Given) {
+    let world = given.world().await;
+    let visitor = world.visitor().await;
+
+    let failed = world.play(with(post("/"), &visitor), async |session| {
+        assert_eq!(session.take("n").await?, Some(1));
+        Ok(StatusCode::BAD_GATEWAY)
+    });
+    assert_eq!(failed.await.status(), StatusCode::BAD_GATEWAY);
+    assert_eq!(world.n(&visitor).await, None);
 }
 
 /// Checks that the cookies that work are those of alice's listed devices, and returns their number.

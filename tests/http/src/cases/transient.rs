@@ -33,6 +33,7 @@ async fn write(session: SessionHandle, how: &str) -> Result<StatusCode, SessionE
         "insert" => session.insert("n", &1).await?,
         "update" => _ = session.update("n", |_| 1).await?,
         "remove" => _ = session.remove::<String>("role").await?,
+        "take" => _ = session.take::<String>("role").await?,
         "clear" => session.clear().await?,
         "renew" => session.renew().await?,
         _ => session.expire_in(Duration::ZERO).await?,
@@ -49,7 +50,15 @@ async fn a_write_with_a_token_that_opens_nothing_is_refused(given: Given) {
     world.tokens.revoke(&ended.access_token).await.unwrap();
     world.db.change("alice", |user| user.is_banned = true);
     for held in [expired, ended, banned] {
-        for how in ["insert", "update", "remove", "clear", "renew", "expire_in"] {
+        for how in [
+            "insert",
+            "update",
+            "remove",
+            "take",
+            "clear",
+            "renew",
+            "expire_in",
+        ] {
             let response = world
                 .play(by(post("/"), &held), |session| write(session, how))
                 .await;

@@ -26,6 +26,7 @@ pub(crate) enum Move {
     KeepReading(Device),
     Write(Device),
     Remove(Device),
+    Take(Device),
     /// Writes a text that resembles an encrypted value.
     WriteLookalike(Device),
     /// Here and below, a `u8` is the seed that decides which request overtakes which, and whether
@@ -37,6 +38,8 @@ pub(crate) enum Move {
     CrossWrites(Device, bool),
     /// Two tabs add to one counter at once.
     TwoUpdates(Device, u8),
+    /// Two tabs take one entry at once.
+    TwoTakes(Device, u8),
     /// Two tabs refresh a provider's token at once.
     TwoRefreshes(Device, u8),
     /// One request does so.
@@ -249,6 +252,7 @@ impl Move {
                     | Self::TwoWrites(..)
                     | Self::CrossWrites(..)
                     | Self::TwoUpdates(..)
+                    | Self::TwoTakes(..)
                     | Self::TwoRefreshes(..)
                     | Self::SignInRace(..)
                     | Self::EnterCode(_, Code::Wrong(2..))

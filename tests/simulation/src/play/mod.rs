@@ -27,6 +27,7 @@ mod resubmit;
 mod sign_in;
 mod sign_in_as;
 mod sign_out;
+mod take;
 mod thief;
 mod tokens;
 mod users;
@@ -200,6 +201,7 @@ impl<'a> Player<'a> {
             Move::ReadEverywhere(device) => self.read_everywhere(device).await,
             Move::KeepReading(device) => self.keep_reading(device).await,
             Move::Remove(device) => self.remove(device).await,
+            Move::Take(device) => self.take_note(device).await,
             Move::Write(device) => self.write(device, "note ").await,
             Move::WriteLookalike(device) => self.write(device, pages::LOOKALIKE).await,
             Move::TwoTabs(browser, seed) => self.two_tabs(browser, seed).await,
@@ -207,6 +209,7 @@ impl<'a> Player<'a> {
             Move::CrossWrites(browser, updates) => self.cross_writes(browser, updates).await,
             Move::TwoUpdates(browser, seed) => self.two_updates(browser, seed).await,
 
+            Move::TwoTakes(browser, seed) => self.two_takes(browser, seed).await,
             Move::TwoRefreshes(browser, seed) => self.two_refreshes(browser, seed).await,
             Move::RefreshEntry(device) => self.refresh_entry(device).await,
             Move::Renew(browser) => self.renew(browser).await,
