@@ -21,6 +21,7 @@ mod encrypted;
 mod lifecycle;
 #[path = "../moving_in.rs"]
 mod moving_in;
+mod once;
 mod overload;
 #[path = "../ported/oauth2.rs"]
 mod ported_oauth2;
