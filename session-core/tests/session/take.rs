@@ -83,6 +83,22 @@ async fn a_thousand_callers_wait_for_three_round_trips_and_write_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_thousand_callers_behind_an_update_do_not_wait_for_each_other() {
+    let world = World::new();
+    let jar = world.visitor_with("n", 1).await;
+    world.store.set_round_trip(ROUND_TRIP);
+
+    let start = Instant::now();
+    let session = world.request(&jar);
+    let takes = join_all((0..1000).map(async |_| world.request(&jar).take(N).await));
+    let (updated, taken) = join(session.update("other", |_| 1), takes).await;
+
+    updated.unwrap();
+    assert_eq!(values(taken), [1]);
+    assert_eq!(start.elapsed(), 5 * ROUND_TRIP);
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_to_other_entries_fail_nobody() {
     let world = World::new();
     let other_server = world.restarted(|builder| builder);

@@ -1,4 +1,4 @@
-//! Removing an entry for exactly one caller, with the guarded write of `update.rs`.
+//! Removing an entry for only one caller, with the guarded write of `update.rs`.
 
 use serde::de::DeserializeOwned;
 
@@ -10,10 +10,15 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::stored::entry::writable;
 use crate::store::Change;
 
+/// A caller that had to wait for its turn has probably lost the value to another. So it passes the
+/// turn on before it checks: otherwise the last of a thousand would wait for a thousand loads. It
+/// does so only this many times, because a stream of updates would keep it waiting for ever.
+const TURNS_PASSED: u32 = 2;
+
 impl SessionHandle {
-    /// Removes an entry immediately, and returns its value to exactly one caller. Use it for a
-    /// value that must work once, such as a cart at the checkout or a challenge. To merely delete
-    /// an entry, use [`remove`](Self::remove).
+    /// Removes an entry immediately, and returns its value to only one caller. Use it for a value
+    /// that must work once, such as a cart at the checkout or a challenge. To merely delete an
+    /// entry, use [`remove`](Self::remove).
     ///
     /// Other callers get `None`, whichever tab or server they come from. An absent entry costs no
     /// write, and creates no session. If the entry exists, pending edits are stored first.
@@ -31,16 +36,17 @@ impl SessionHandle {
     ///
     /// # Limits
     ///
-    /// - It is once for each session, and a sign-in copies the entries to a new one. Take the value
-    ///   before you sign in.
+    /// - It is once for each session. A sign-in and [`destroy_keeping`](Self::destroy_keeping) copy
+    ///   entries to a new one, so take the value first.
+    /// - A concurrent `get` and `insert` can write the value back. Change it only with `update`.
     /// - The value does not come back if the handler fails afterwards.
     /// - If the call fails or is dropped, the value may be gone although nobody got it.
     /// - On `store-cluster`, two nodes can each return the value.
     ///
     /// # Errors
     ///
-    /// As [`SessionHandle::update`]; [`SessionError::Decode`] for a strict key. Even then, the
-    /// entry is removed.
+    /// As [`SessionHandle::update`]. An entry that holds something other than a `T` is removed too,
+    /// and gives `None`, or [`SessionError::Decode`] for a strict key.
     #[doc(alias = "pop", alias = "consume", alias = "single-use")]
     pub async fn take<T: DeserializeOwned>(
         &self,
@@ -63,29 +69,24 @@ impl SessionHandle {
             return Ok(None);
         };
 
-        let mut turn = self.update_turn(id).await?;
-        if turn.had_to_wait() {
-            // Probably another caller has taken the value. All who waited for it check side by
-            // side, because in turns the last of a thousand would wait for a thousand loads.
-            drop(turn);
-            if self.reload().await?.record.get(name.as_str()).is_none() {
-                return Ok(None);
-            }
-            turn = self.update_turn(id).await?;
-        }
-
-        let mut live = self.record_for(&turn).await?;
+        let mut turn = None;
         for attempt in 0..TRIES {
             // The value comes from the record that guards the write, so it is the one removed.
+            let live = self.loaded()?;
             let Some(text) = live.record.get(name.as_str()).map(str::to_owned) else {
                 return Ok(None);
             };
 
+            if turn.is_none() {
+                let next = self.update_turn(id).await?;
+                turn = (!next.had_to_wait() || attempt >= TURNS_PASSED).then_some(next);
+            }
+
             let removal = Change::new().remove(name.clone());
-            if self.try_guarded(live, removal, attempt).await? {
+            if turn.is_some() && self.try_guarded(live, removal, attempt).await? {
                 return Ok(Some(text));
             }
-            live = self.reload().await?;
+            self.reload().await?;
         }
 
         Err(SessionError::Conflict)
@@ -93,7 +94,7 @@ impl SessionHandle {
 
     /// Returns `true` if there is nothing to take. Fails if the request may not write.
     async fn is_absent(&self, name: &EntryName) -> Result<bool, SessionError> {
-        let mut text = self.text(name.as_str()).await?;
+        let is_absent = self.text(name.as_str()).await?.is_none();
         let is_committed = self.state(|state| {
             state.was_written = true;
             state.status.require_writable().map(|()| state.committed)
@@ -102,10 +103,9 @@ impl SessionHandle {
         // A cached copy may lack the entry, and so may the record that a socket loaded long ago.
         let may_be_cached = self.sessions().store().facts().copies.is_some()
             && !self.opened().presented.bypasses_cache;
-        if text.is_none() && (may_be_cached || is_committed) && self.live().is_some() {
+        if is_absent && (may_be_cached || is_committed) && self.live().is_some() {
             self.reload().await?;
-            text = self.text(name.as_str()).await?;
         }
-        Ok(text.is_none())
+        Ok(self.text(name.as_str()).await?.is_none())
     }
 }

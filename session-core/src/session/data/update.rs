@@ -100,8 +100,8 @@ impl SessionHandle {
 
     /// Works as [`SessionHandle::update`], with an asynchronous `f`. It may run several times, and
     /// on several servers at once: to spend a provider's token, use
-    /// [`refresh_once`](Self::refresh_once). `f` must not call `update`, which would wait for this
-    /// update's turn to end.
+    /// [`refresh_once`](Self::refresh_once). `f` must not call `update` or `take`, which would wait
+    /// for this update's turn to end.
     ///
     /// ```
     /// # test_example::visitor(async |session| {
@@ -150,8 +150,15 @@ impl SessionHandle {
         };
 
         let turn = self.update_turn(id).await?;
+
+        // The write is guarded, so the record that this request has loaded is good enough to begin
+        // with, unless it is certainly outdated.
         let mut is_fresh = turn.had_to_wait();
-        let mut live = self.record_for(&turn).await?;
+        let mut live = if is_fresh {
+            self.reload().await?
+        } else {
+            self.loaded()?
+        };
 
         for attempt in 0..TRIES {
             let next = self.next_value(&key, &name, &live, &mut f).await;
@@ -177,16 +184,6 @@ impl SessionHandle {
     pub(super) async fn update_turn(&self, id: SessionId) -> Result<Turn, SessionError> {
         let turn = self.sessions().shared.turns.turn(id).await;
         turn.ok_or(SessionError::Conflict)
-    }
-
-    /// Returns the record to begin a turn with. The write is guarded, so the one that this request
-    /// has loaded is good enough, unless it is certainly outdated.
-    pub(super) async fn record_for(&self, turn: &Turn) -> Result<Live, SessionError> {
-        if turn.had_to_wait() {
-            self.reload().await
-        } else {
-            self.loaded()
-        }
     }
 
     /// Applies a change if the session is still as in `live`. Returns `false` if somebody else was
