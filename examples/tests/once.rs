@@ -14,16 +14,22 @@ use session_tower::{BoxError, Error, Key, ManualClock, Session, SessionLayer, Se
 use session_tower::{Subject, Users};
 use store_memory::MemoryStore;
 use test_intercept::{Intercept, Script};
+use tokio::time::{sleep, timeout};
 
 const CART: Key<Vec<u32>> = Key::new("cart");
 
 async fn check_out(session: Session) -> Result<Redirect, Error> {
-    // After a double click, only one of the requests gets the cart.
+    // A second click cancels the first request. In a task of its own, the order goes on.
+    tokio::spawn(order_cart(session)).await?
+}
+
+async fn order_cart(session: Session) -> Result<Redirect, Error> {
     let Some(cart) = session.take(CART).await? else {
+        session.flash("There is nothing left to order.").await?;
         return Ok(Redirect::to("/orders"));
     };
 
-    if place_order(&cart).await.is_err() {
+    if let Payment::Declined = place_order(&cart).await? {
         // Put the items back, ahead of any that another tab has added since.
         let restored = |added: Option<Vec<u32>>| [cart.clone(), added.unwrap_or_default()].concat();
         session.update(CART, restored).await?;
@@ -35,17 +41,12 @@ async fn check_out(session: Session) -> Result<Redirect, Error> {
 
 const MAILED: Key<MailedCode> = Key::new("mailed-code");
 
-#[derive(serde::Serialize, serde::Deserialize)]
+#[derive(PartialEq, serde::Serialize, serde::Deserialize)]
 struct MailedCode {
     user_id: String,
+    /// Tells this sign-in from the user's earlier ones.
+    sign_in_expires_at: Timestamp,
     code: String,
-    expires_at: Timestamp,
-}
-
-impl MailedCode {
-    fn is_valid_for(&self, user_id: &str, now: Timestamp) -> bool {
-        self.user_id == user_id && now < self.expires_at
-    }
 }
 
 async fn send_code(session: Session) -> Result<Redirect, Error> {
@@ -53,17 +54,17 @@ async fn send_code(session: Session) -> Result<Redirect, Error> {
         return Ok(Redirect::to("/sign-in"));
     };
     let user_id = pending.subject.as_str();
-    let now = session.sessions().now();
 
     // A second click sends the same code again, so that either mail works.
-    let same_or_new = |earlier: Option<MailedCode>| match earlier {
-        Some(earlier) if earlier.is_valid_for(user_id, now) => earlier,
-        _ => MailedCode {
-            user_id: user_id.to_owned(),
-            code: format!("{:06}", rand::random_range(0..1_000_000)),
-            expires_at: pending.expires_at,
-        },
+    let is_current = |earlier: &MailedCode| {
+        earlier.user_id == user_id && earlier.sign_in_expires_at == pending.expires_at
     };
+    let new_code = || MailedCode {
+        user_id: user_id.to_owned(),
+        sign_in_expires_at: pending.expires_at,
+        code: format!("{:06}", rand::random_range(0..1_000_000)),
+    };
+    let same_or_new = |code: Option<MailedCode>| code.filter(is_current).unwrap_or_else(new_code);
     let mailed = session.update(MAILED, same_or_new).await?;
 
     send_mail(user_id, &mailed.code).await;
@@ -76,20 +77,25 @@ struct Code {
 }
 
 async fn check_code(session: Session, Form(form): Form<Code>) -> Result<Redirect, Error> {
+    let Some(pending) = session.pending_sign_in().await? else {
+        return Ok(Redirect::to("/sign-in"));
+    };
     let attempt = session.try_second_factor::<User>().await?;
-    let user_id = attempt.user.id.to_string();
-    let now = session.sessions().now();
+    let answer = Some(MailedCode {
+        user_id: attempt.user.id.to_string(),
+        sign_in_expires_at: pending.expires_at,
+        code: form.code,
+    });
 
     // A typo leaves the code in place. The right answer takes it, so it works once.
-    let is_right =
-        |mailed: MailedCode| mailed.is_valid_for(&user_id, now) && mailed.code == form.code;
-    let is_accepted = session.get(MAILED).await?.is_some_and(is_right)
-        && session.take(MAILED).await?.is_some_and(is_right);
-    if !is_accepted {
-        session.flash("That code is wrong or has expired.").await?;
+    let is_right = attempt.user.has_chosen_mailed_codes
+        && session.get(MAILED).await? == answer
+        && session.take(MAILED).await? == answer;
+    if !is_right {
+        session.flash("That code is wrong.").await?;
         return Ok(Redirect::to("/code"));
     }
-    Ok(Redirect::to(&attempt.finish("otp").await?))
+    Ok(Redirect::to(&attempt.finish("email").await?))
 }
 
 thread_local! {
@@ -98,13 +104,21 @@ thread_local! {
 }
 
 const UNAFFORDABLE: u32 = 13;
+const PAYMENT_TIME: Duration = Duration::from_millis(200);
+const USER_WITH_TOTP: i64 = 3;
 
-async fn place_order(cart: &[u32]) -> Result<(), ()> {
+enum Payment {
+    Accepted,
+    Declined,
+}
+
+async fn place_order(cart: &[u32]) -> std::io::Result<Payment> {
+    sleep(PAYMENT_TIME).await;
     if cart.contains(&UNAFFORDABLE) {
-        return Err(());
+        return Ok(Payment::Declined);
     }
     ORDERS.with_borrow_mut(|orders| orders.push(cart.to_vec()));
-    Ok(())
+    Ok(Payment::Accepted)
 }
 
 async fn send_mail(_user_id: &str, code: &str) {
@@ -114,6 +128,14 @@ async fn send_mail(_user_id: &str, code: &str) {
 #[derive(Clone)]
 struct User {
     id: i64,
+    has_chosen_mailed_codes: bool,
+}
+
+fn user(id: i64) -> User {
+    User {
+        id,
+        has_chosen_mailed_codes: id != USER_WITH_TOTP,
+    }
 }
 
 struct Db;
@@ -122,7 +144,7 @@ impl Users for Db {
     type User = User;
 
     async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
-        Ok(Some(User { id: id.parse()? }))
+        Ok(Some(user(id.parse()?)))
     }
 
     fn id(user: &User) -> String {
@@ -137,7 +159,7 @@ impl Users for Db {
 /// A site on a store that lets concurrent requests overtake each other.
 fn shop(clock: &ManualClock) -> TestApp {
     let password = async |session: Session, Path(id): Path<i64>| {
-        let sign_in = session.sign_in_as(&User { id }).factor("pwd");
+        let sign_in = session.sign_in_as(&user(id)).factor("pwd");
         Ok::<_, Error>(sign_in.require_second_factor("/me").await?)
     };
     let me = async |session: Session| Ok::<_, Error>(session.subject().await?.unwrap_or_default());
@@ -185,7 +207,7 @@ fn the_pages_show_the_code_that_is_tested() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn eight_clicks_order_a_cart_once() {
     let shop = shop(&ManualClock::default());
     let browser = shop.client().with(CART, &vec![1, 2]).await;
@@ -196,7 +218,20 @@ async fn eight_clicks_order_a_cart_once() {
     assert_eq!(ORDERS.take(), [[1, 2]]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
+async fn an_order_goes_on_when_a_second_click_cancels_its_request() {
+    let shop = shop(&ManualClock::default());
+    let browser = shop.client().with(CART, &vec![1]).await;
+
+    let first_click = timeout(PAYMENT_TIME / 2, browser.post("/check-out", &())).await;
+    assert!(first_click.is_err());
+    assert_eq!(browser.post("/check-out", &()).await.location(), "/orders");
+
+    sleep(PAYMENT_TIME).await;
+    assert_eq!(ORDERS.take(), [[1]]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_declined_payment_keeps_the_cart() {
     let shop = shop(&ManualClock::default());
     let browser = shop.client().with(CART, &vec![UNAFFORDABLE]).await;
@@ -243,13 +278,19 @@ async fn a_code_that_is_sent_four_times_signs_in_once() {
 }
 
 #[tokio::test]
-async fn entering_the_password_again_does_not_extend_a_code() {
+async fn a_code_does_not_complete_its_users_next_sign_in() {
     let clock = ManualClock::default();
     let browser = shop(&clock).client();
     let code = mailed_code(&browser, 1).await;
 
-    clock.advance(Duration::from_secs(9 * 60));
+    clock.advance(Duration::from_secs(1));
     browser.post("/password/1", &()).await;
-    clock.advance(Duration::from_secs(60));
+    assert_eq!(enter(&browser, &code).await, "");
+}
+
+#[tokio::test]
+async fn a_code_is_no_way_round_a_stronger_factor() {
+    let browser = shop(&ManualClock::default()).client();
+    let code = mailed_code(&browser, USER_WITH_TOTP).await;
     assert_eq!(enter(&browser, &code).await, "");
 }
