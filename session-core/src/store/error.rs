@@ -8,6 +8,9 @@ use crate::id::SessionId;
 use crate::limits::TooLarge;
 use crate::store::record::Record;
 
+/// The target of log lines. Filters name it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "session_core::store::error";
+
 /// An error of a store: its kind, whether the call may have taken effect, and the cause.
 ///
 /// `Absent`, `Exists`, `Conflict`, `Revoked` and `LimitReached` are not errors, but regular
@@ -287,7 +290,12 @@ pub fn skip_corrupt<T>(
     match read {
         Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Newer) => {
             let error = &error as &dyn Error;
-            tracing::warn!(session = %id, error, "a stored session cannot be read; lists leave it out");
+            tracing::warn!(
+                target: LOG_TARGET,
+                session = %id,
+                error,
+                "a stored session cannot be read; lists leave it out"
+            );
             Ok(None)
         }
         read => Ok(read?.map(|record| (id, record))),

@@ -18,6 +18,9 @@ use crate::store::feed::{Feed, FeedItem, FeedPublisher};
 use crate::store::runtime::Daemon;
 use crate::store::wait::Deadline;
 
+/// The target of log lines. Filters name it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "session_core::store::listener";
+
 /// The time without readers after which a listener disconnects.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval at which it checks whether its last reader has gone.
@@ -52,7 +55,7 @@ pub trait Channel: Send + Sync + 'static {
 
     /// Logs the first of a series of failed attempts to connect.
     fn log_failure(&self, error: &StoreError) {
-        tracing::debug!(%error, "the feed cannot connect; trying again");
+        tracing::debug!(target: LOG_TARGET, %error, "the feed cannot connect; trying again");
     }
 }
 

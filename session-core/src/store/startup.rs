@@ -3,6 +3,9 @@
 use std::pin::pin;
 use std::time::Duration;
 
+/// The target of log lines. Filters name it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "session_core::store::startup";
+
 /// The time after which a wait is logged.
 const SLOW: Duration = Duration::from_secs(5);
 
@@ -23,6 +26,6 @@ pub async fn warn_if_slow<F: Future>(store: &str, address: Option<&str>, work: F
         return output;
     }
 
-    tracing::warn!(store, address, "still waiting for the session store");
+    tracing::warn!(target: LOG_TARGET, store, address, "still waiting for the session store");
     work.await
 }

@@ -41,6 +41,9 @@ use crate::store::error::{Applied, ErrorKind, StoreError};
 use crate::store::runtime::{Spawner, Task};
 use crate::store::wait::{Deadline, Limiter};
 
+/// The target of log lines. Filters name it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "session_core::store::pool";
+
 /// The time after which a connection is checked however busy it is, or replaced if it is read-only.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -309,7 +312,7 @@ impl<D: Driver> Pool<D> {
             // Other connections are open (one reference is the pool's own), so wait for those.
             Err(ConnectError { error, .. }) if Arc::strong_count(&self.0.open) > 1 => {
                 let error = &error as &dyn std::error::Error;
-                tracing::warn!(error, "the server grants no further connection");
+                tracing::warn!(target: LOG_TARGET, error, "the server grants no further connection");
                 self.set_aside(slot);
                 Ok(None)
             }
@@ -346,6 +349,7 @@ impl<D: Driver> Pool<D> {
             let turn = self.slot(Purpose::Read).await?;
             if let Some(connection) = self.reuse(purpose, Check::First).await {
                 tracing::warn!(
+                    target: LOG_TARGET,
                     "a new connection is overdue: the server is overloaded, or a pooler is full"
                 );
                 return Ok((connection, turn));
