@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::observe::log::TARGET;
 use super::sessions::Sessions;
-use crate::store::estimate::Estimate;
+use crate::store::client::estimate::Estimate;
 use crate::store::wait::{self, Deadline};
 use crate::store::{ClockSource, SessionStore, metadata};
 use crate::time::{Clock, Timestamp, whole_millis};

@@ -19,7 +19,7 @@ use tracing::Instrument as _;
 
 use super::error::SessionError;
 use super::sessions::Sessions;
-use crate::store::backlog::in_vain;
+use crate::store::client::backlog::in_vain;
 use crate::store::{ErrorKind, StoreError};
 
 /// The interval at which the standby task checks that the caller is still being polled.

@@ -3,8 +3,8 @@
 #![allow(deprecated, reason = "everything here is")]
 
 use crate::limits::Bounds;
-use crate::store::change::Change;
-use crate::store::record::{Header, NewRecord, Record, Refusal, Slot};
+use crate::store::contract::change::Change;
+use crate::store::contract::record::{Header, NewRecord, Record, Refusal, Slot};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 
@@ -129,19 +129,19 @@ pub mod sign_in {
     use crate::id::SessionId;
     use crate::limits::SignInLimit;
     use crate::name::Subject;
-    use crate::store::commit::{self, Committed, Server};
-    use crate::store::contract::SessionStore;
-    use crate::store::error::{ErrorKind, StoreError};
-    use crate::store::outcome::{Remember, SignInOutcome};
-    use crate::store::record::{NewRecord, Record};
-    use crate::store::rules::{self, View as _};
-    use crate::store::sign_in_limit::{admit, is_always_admitted};
-    use crate::store::snapshot::Scope;
-    use crate::store::wait::{Deadline, Turns, now};
+    use crate::store::client::wait::{Deadline, Turns, now};
+    use crate::store::contract::error::{ErrorKind, StoreError};
+    use crate::store::contract::outcome::{Remember, SignInOutcome};
+    use crate::store::contract::record::{NewRecord, Record};
+    use crate::store::contract::session_store::SessionStore;
+    use crate::store::shared::commit::{self, Committed, Server};
+    use crate::store::shared::rules::{self, View as _};
+    use crate::store::shared::sign_in_limit::{admit, is_always_admitted};
+    use crate::store::shared::snapshot::Scope;
     use crate::ticket::Ticket;
     use crate::time::Timestamp;
 
-    pub use crate::store::sign_in_limit::SignInRefusal;
+    pub use crate::store::shared::sign_in_limit::SignInRefusal;
     pub use crate::ticket::TICKET_LIFE;
 
     /// The input of one step on the server.

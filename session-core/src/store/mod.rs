@@ -30,64 +30,36 @@
 //! | [`runtime`] | have tasks or sockets that their callers share |
 //! | [`wait`] | limit how long a call waits for a server, or for other callers |
 
-mod abilities;
-pub(crate) mod backlog;
-pub mod batch;
-pub mod bulk;
-mod change;
-#[doc(hidden)]
-pub mod commit;
+// The three folders show the design, but are not part of any public path.
+pub(crate) mod client;
 mod compat;
 mod contract;
-pub mod database;
-#[doc(hidden)]
-pub mod encryption;
-mod error;
-pub(crate) mod estimate;
-mod facts;
-pub mod feed;
-mod limiter;
-#[doc(hidden)]
-pub mod listener;
-pub mod login;
-#[doc(hidden)]
-pub mod metadata;
-mod options;
-mod outcome;
-pub mod pem;
-#[doc(hidden)]
-pub mod pool;
-pub mod record;
-mod redact;
-mod room;
-#[doc(hidden)]
-pub mod rules;
-pub mod runtime;
-#[doc(hidden)]
-pub mod server_url;
-mod sign_in_limit;
-#[doc(hidden)]
-pub mod snapshot;
-#[doc(hidden)]
-pub mod startup;
-mod state_machine;
-mod status;
-pub mod wait;
+mod shared;
 
-pub use abilities::{Abilities, CatchUp, PurgeExpired, RecordFilter, Scan, Watch};
-pub use change::Change;
+pub use client::{batch, login, pem, runtime, wait};
+#[doc(hidden)]
+pub use client::{listener, pool, server_url, startup};
+#[doc(hidden)]
+pub use contract::metadata;
+pub use contract::{bulk, feed, record};
+pub use shared::database;
+#[doc(hidden)]
+pub use shared::{commit, encryption, rules, snapshot};
+
+pub use client::redact::redact_pem;
 pub use compat::sign_in;
-pub use contract::{SessionStore, SharedStore};
-pub use error::{Applied, ErrorKind, StoreError};
-pub use facts::{ClockSource, Consistency, StoreFacts};
-pub use outcome::{
+pub use contract::abilities::{Abilities, CatchUp, PurgeExpired, RecordFilter, Scan, Watch};
+pub use contract::change::Change;
+pub use contract::error::{Applied, ErrorKind, StoreError};
+pub use contract::facts::{ClockSource, Consistency, StoreFacts};
+pub use contract::outcome::{
     ApplyOutcome, CreateOutcome, Ended, Freshness, LoadOutcome, Remember, SignInOutcome,
 };
-pub use record::{NewRecord, REMEMBERED, Record, Refusal};
-pub use redact::redact_pem;
-pub use sign_in_limit::admit;
-pub use state_machine::StateMachine;
-pub use status::{Figure, Status, StoreStatus};
+pub use contract::record::{NewRecord, REMEMBERED, Record, Refusal};
+pub use contract::session_store::{SessionStore, SharedStore};
+pub use contract::status::{Figure, Status, StoreStatus};
+pub use shared::sign_in_limit::admit;
+pub use shared::state_machine::StateMachine;
 
 #[doc(inline)]
 pub use crate::__shared_options as shared_options;

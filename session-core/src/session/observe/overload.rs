@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::log::TARGET;
-use crate::store::backlog::SLOW_CALL;
+use crate::store::client::backlog::SLOW_CALL;
 use crate::store::wait::Deadline;
 use crate::store::{ErrorKind, StoreError};
 

@@ -1,0 +1,145 @@
+//! A limit on the concurrent calls to a server.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use crate::store::client::backlog::{Arrival, Backlog, is_in_vain};
+use crate::store::client::wait::Deadline;
+
+/// Lets a few calls to a server run at a time. The others wait in the order of a
+/// [`Batcher`](crate::store::batch::Batcher), so that an overloaded server still does useful work.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use session_core::store::wait::{Deadline, Limiter};
+/// # tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
+/// let lists = Limiter::new(4);
+/// let deadline = Deadline::after(Duration::from_secs(5));
+/// assert_eq!(lists.run(deadline, async { 7 }).await, Some(7));
+/// # });
+/// # Ok::<(), std::io::Error>(())
+/// ```
+#[derive(Debug)]
+#[doc(alias = "Semaphore")]
+pub struct Limiter(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    max: usize,
+    max_overloaded: usize,
+    running: usize,
+    waiting: Backlog<oneshot::Sender<()>>,
+}
+
+/// The right to run one call, or a claim to it while its caller waits.
+pub(super) struct Permit {
+    state: Arc<Mutex<State>>,
+    arrival: Arrival,
+    /// Set while the server works on the call. If the permit is dropped then, that was in vain.
+    awaits_reply: bool,
+}
+
+impl Limiter {
+    /// A limiter for `max` concurrent calls, and at least one.
+    #[must_use]
+    pub fn new(max: usize) -> Self {
+        Self::with_limits(max, max)
+    }
+
+    /// A limiter that has another limit while it is overloaded.
+    pub(super) fn with_limits(max: usize, max_overloaded: usize) -> Self {
+        Self(Arc::new(Mutex::new(State {
+            max: max.max(1),
+            max_overloaded: max_overloaded.max(1),
+            running: 0,
+            waiting: Backlog::new(1),
+        })))
+    }
+
+    /// Runs `call` in its turn, or returns `None` if that has not come by `deadline`. The call must
+    /// apply the deadline to its own work.
+    pub async fn run<F: Future>(&self, deadline: Deadline, call: F) -> Option<F::Output> {
+        let mut permit = deadline.within(self.acquire()).await?;
+        permit.note_sent();
+        let output = call.await;
+        if !deadline.has_passed() {
+            permit.note_reply();
+        }
+        Some(output)
+    }
+
+    /// Waits for a permit. The caller applies the timeout.
+    pub(super) async fn acquire(&self) -> Permit {
+        let (grant, granted) = oneshot::channel();
+        let arrival = {
+            let mut state = self.0.lock();
+            let arrival = state.waiting.push(grant);
+            state.grant_permits();
+            arrival
+        };
+
+        let permit = Permit {
+            state: Arc::clone(&self.0),
+            arrival,
+            awaits_reply: false,
+        };
+        let _ = granted.await;
+        permit
+    }
+
+    /// See [`Backlog::adopt_overload`].
+    pub(super) fn adopt_overload(&self) {
+        self.0.lock().waiting.adopt_overload();
+    }
+}
+
+impl State {
+    fn grant_permits(&mut self) {
+        while let Some(grant) = self.serve_next() {
+            self.running += 1;
+            // A caller that is just leaving returns its permit itself.
+            let _ = grant.send(());
+        }
+    }
+
+    fn serve_next(&mut self) -> Option<oneshot::Sender<()>> {
+        let (number, _) = self.waiting.in_order().next()?;
+        let max = if self.waiting.is_overloaded() {
+            self.max_overloaded
+        } else {
+            self.max
+        };
+        if self.running >= max {
+            return None;
+        }
+        self.waiting.remove(number)
+    }
+}
+
+impl Permit {
+    pub(super) fn note_sent(&mut self) {
+        self.state.lock().waiting.note_turn();
+        self.awaits_reply = true;
+    }
+
+    pub(super) fn note_reply(&mut self) {
+        self.awaits_reply = is_in_vain();
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        let mut state = self.state.lock();
+        if self.awaits_reply {
+            state.waiting.note_wasted_turn(self.arrival);
+        }
+
+        let was_waiting = state.waiting.remove(self.arrival.number).is_some();
+        if !was_waiting {
+            state.running -= 1;
+            state.grant_permits();
+        }
+    }
+}

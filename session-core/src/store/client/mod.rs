@@ -1,0 +1,26 @@
+//! What a client of a server needs. Nothing here decides anything about a session.
+//!
+//! | for | modules |
+//! |---|---|
+//! | reaching the server | `server_url`, `login`, `pem`, `redact`, `startup` |
+//! | queueing for it | `batch`, `limiter` and `pool`, which all serve in the order of `backlog` |
+//! | its notifications and its clock | `listener`, `estimate` |
+//! | tasks and timeouts | `runtime`, `wait` |
+
+pub(crate) mod backlog;
+pub mod batch;
+pub(crate) mod estimate;
+mod limiter;
+#[doc(hidden)]
+pub mod listener;
+pub mod login;
+pub mod pem;
+#[doc(hidden)]
+pub mod pool;
+pub(super) mod redact;
+pub mod runtime;
+#[doc(hidden)]
+pub mod server_url;
+#[doc(hidden)]
+pub mod startup;
+pub mod wait;

@@ -1,0 +1,448 @@
+//! The connection pool of the SQL stores.
+//!
+//! sqlx's own pool pings the server whenever a connection is returned, which doubles the round
+//! trips of a single statement. This one has the guards that a store on a server needs:
+//!
+//! - It follows the primary. Every connection asks twice a second whether its server still takes
+//!   writes. One to a read-only server only reads, and is replaced after half a second.
+//! - An idle connection is checked before it is used, and closed before a firewall drops it. Only a
+//!   load can be [its own check](Pool::load).
+//! - A statement that nobody waits for any more keeps its slot until the server is done with it.
+//!   Some slots are left to reads.
+//! - If the server grants no further connection, or a pooler queues it, calls wait for those that
+//!   are open.
+//! - Only so many single calls queue for slots at a time, so a rush of them does not stop batches.
+//! - A check or a login goes on if its caller leaves.
+//!
+//! A *slot* is a permit to use one connection. A *pooler* is a proxy that pools connections in
+//! front of the server.
+
+mod abandoned;
+mod idle;
+mod lease;
+mod load;
+mod unanswered;
+
+use std::fmt;
+use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use self::idle::{Check, Idle};
+pub use self::lease::{Lease, Release};
+use crate::store::client::backlog::SLOW_CALL;
+use crate::store::client::runtime::{Spawner, Task};
+use crate::store::client::wait::{Deadline, Limiter};
+use crate::store::contract::error::{Applied, ErrorKind, StoreError};
+
+/// The target of log lines. Filters name it, so it does not follow the path of this file.
+const LOG_TARGET: &str = "session_core::store::pool";
+
+/// The time after which a connection is checked however busy it is, or replaced if it is read-only.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The time after which a call that is connecting would also take an open connection.
+const CONNECT_GRACE: Duration = Duration::from_secs(1);
+
+/// The time for which a slot stays unused after the server refused a connection for it.
+const SHRINK_TIME: Duration = Duration::from_secs(1);
+
+/// The pause before a pool without any connection tries again on a server that has too many.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// The number of such retries before the call fails.
+const RETRIES: u32 = 20;
+
+/// The number of single calls that may stand before a batch, for each slot.
+/// With fewer, batches would crowd out sign-ins that the server can serve. Under overload they
+/// should, because a batch serves more users.
+const SINGLES_PER_SLOT: usize = 8;
+
+/// The database-specific part of a pool.
+pub trait Driver: Send + Sync + 'static {
+    /// A connection of the driver.
+    type Connection: Send + 'static;
+
+    /// The store's name, for errors.
+    const NAME: &'static str;
+
+    /// `true` if a connection can be used again after its caller gave up on a statement.
+    const SURVIVES_CANCELLATION: bool;
+
+    /// Opens a connection, with the current login.
+    fn connect(
+        &self,
+    ) -> impl Future<Output = Result<(Self::Connection, Role), ConnectError>> + Send;
+
+    /// Waits for the end of any statement that is in flight, and asks for the server's role.
+    /// Returns `None` if the connection must not be used.
+    fn role(connection: &mut Self::Connection) -> impl Future<Output = Option<Role>> + Send;
+
+    /// Asks whether the server has been running one of the store's statements for at least `age`.
+    /// Returns `None` if the query fails.
+    fn is_running(
+        &self,
+        connection: &mut Self::Connection,
+        age: Duration,
+    ) -> impl Future<Output = Option<bool>> + Send;
+}
+
+/// The role of a server: writable or read-only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// It accepts writes.
+    Primary,
+    /// It is full, or about to be replaced by another server.
+    ReadOnly,
+}
+
+/// The failure to open a connection.
+#[derive(Debug)]
+pub struct ConnectError {
+    /// The error for the caller.
+    pub error: StoreError,
+    /// Set if the server said that it has too many connections.
+    pub is_too_many: bool,
+}
+
+impl From<StoreError> for ConnectError {
+    fn from(error: StoreError) -> Self {
+        Self {
+            error,
+            is_too_many: false,
+        }
+    }
+}
+
+/// The purpose of a statement.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// It only reads.
+    Read,
+    /// It commits, as a change does, but nothing is lost if that fails.
+    Maintenance,
+    /// It changes sessions.
+    Change,
+}
+
+impl Purpose {
+    /// The outcome of a statement that the server has not answered.
+    #[must_use]
+    pub const fn in_doubt(self) -> Applied {
+        match self {
+            Self::Read | Self::Maintenance => Applied::No,
+            Self::Change => Applied::Unknown,
+        }
+    }
+}
+
+/// A limited number of connections. Clones share them.
+pub struct Pool<D: Driver>(Arc<Shared<D>>);
+
+struct Shared<D: Driver> {
+    driver: D,
+    timeout: Duration,
+    /// The one that was used most recently is last.
+    idle: Mutex<Vec<Idle<D>>>,
+    /// One permit for each connection that is not idle.
+    slots: Arc<Semaphore>,
+    /// The slots that writes may take. The others are left to reads, which no commit holds up.
+    write_slots: Arc<Semaphore>,
+    /// One slot beyond the limit, for the hedge of the one load that is its own check.
+    spare_slot: Arc<Semaphore>,
+    /// The calls outside batches that hold a slot or queue for one. Reads and writes share it, so
+    /// that no more sign-ins begin than can be finished.
+    singles: Limiter,
+    /// A few reads beyond that limit, which commits that hang may use up.
+    extra_reads: Arc<Semaphore>,
+    /// The time until which the server counts as slow.
+    slow_until: Mutex<Deadline>,
+    /// Each connection has a clone, so that they can be counted.
+    open: Arc<()>,
+    /// The number of connections to a primary that were ever opened.
+    primaries: AtomicU64,
+    /// Lets one task at a time ask the server about unanswered statements.
+    probing: Semaphore,
+    spawner: Spawner,
+}
+
+struct Connection<D: Driver> {
+    inner: D::Connection,
+    role: Role,
+    /// [`Shared::primaries`] before it was opened.
+    primaries: u64,
+    check_at: Deadline,
+    /// `false` while it waits for a check.
+    is_checked: bool,
+    /// An idle task on the runtime that drives the socket. It shows whether that is still usable.
+    canary: Task,
+    _open: Arc<()>,
+}
+
+/// The permits to hold a connection.
+struct Slot {
+    permit: OwnedSemaphorePermit,
+    _write: Option<OwnedSemaphorePermit>,
+}
+
+impl<D: Driver> Pool<D> {
+    /// A pool of at most `max` connections, for a store whose calls have this timeout.
+    #[must_use]
+    pub fn new(driver: D, max: usize, timeout: Duration) -> Self {
+        let max = max.clamp(1, Semaphore::MAX_PERMITS);
+        // A fifth of the slots is left to reads, unless the pool is too small to spare one.
+        let for_reads = if max > 2 { (max / 5).max(1) } else { 0 };
+        Self(Arc::new(Shared {
+            driver,
+            timeout,
+            idle: Mutex::default(),
+            slots: Arc::new(Semaphore::new(max)),
+            write_slots: Arc::new(Semaphore::new(max - for_reads)),
+            spare_slot: Arc::new(Semaphore::new(1)),
+            singles: Limiter::with_limits(max.saturating_mul(SINGLES_PER_SLOT), max),
+            extra_reads: Arc::new(Semaphore::new(for_reads)),
+            slow_until: Mutex::new(Deadline::after(Duration::ZERO)),
+            open: Arc::default(),
+            primaries: AtomicU64::new(0),
+            probing: Semaphore::new(1),
+            spawner: Spawner::default(),
+        }))
+    }
+
+    /// The driver.
+    #[must_use]
+    pub fn driver(&self) -> &D {
+        &self.0.driver
+    }
+
+    /// The timeout of the store's calls.
+    #[must_use]
+    pub fn timeout(&self) -> Duration {
+        self.0.timeout
+    }
+
+    /// Waits for a connection: one that was idle, or a new one. The caller applies the timeout.
+    ///
+    /// # Errors
+    ///
+    /// The driver's, if no connection is open; `Unavailable` for a write to a read-only server.
+    pub async fn acquire(&self, purpose: Purpose) -> Result<Lease<D>, StoreError> {
+        let extra_read = Arc::clone(&self.0.extra_reads).acquire_owned();
+        // That queue is strictly in order, so nobody may wait there for long.
+        let extra_read = Deadline::after(SLOW_CALL).within(extra_read);
+        let (extra_read, mut permit) = tokio::select! {
+            biased;
+            Some(Ok(extra)) = extra_read, if purpose == Purpose::Read => (Some(extra), None),
+            permit = self.0.singles.acquire() => (None, Some(permit)),
+        };
+
+        let mut lease = self.acquire_with(purpose, Check::First).await?;
+        if let Some(permit) = &mut permit {
+            permit.note_sent();
+        }
+        lease.permit = permit;
+        lease.extra_read = extra_read;
+        Ok(lease)
+    }
+
+    /// As [`acquire`](Self::acquire), for the operations of a
+    /// [`Batcher`](crate::store::batch::Batcher). They have queued there, so they do not wait
+    /// behind a whole rush of single calls.
+    ///
+    /// # Errors
+    ///
+    /// As [`acquire`](Self::acquire).
+    pub async fn acquire_for_batch(&self, purpose: Purpose) -> Result<Lease<D>, StoreError> {
+        self.acquire_with(purpose, Check::First).await
+    }
+
+    async fn acquire_with(&self, purpose: Purpose, check: Check) -> Result<Lease<D>, StoreError> {
+        self.0.spawner.note_caller();
+        self.0.singles.adopt_overload();
+
+        let mut retries = 0..RETRIES;
+        loop {
+            let slot = self.slot(purpose).await?;
+            let leasing = self.clone().lease(slot, purpose, check);
+            match self.run_to_completion(leasing).await {
+                Ok(Some(lease)) => return Ok(lease),
+                Ok(None) => {}
+                Err(refusal) if refusal.is_too_many && retries.next().is_some() => {}
+                Err(refusal) => return Err(refusal.error),
+            }
+        }
+    }
+
+    /// Finds or opens a connection for a slot. Returns `None` if the caller must queue again.
+    async fn lease(
+        self,
+        slot: Slot,
+        purpose: Purpose,
+        check: Check,
+    ) -> Result<Option<Lease<D>>, ConnectError> {
+        if let Some(connection) = self.reuse(purpose, check).await {
+            return Ok(Some(Lease::new(self, connection, slot, true)));
+        }
+
+        // Boxed, because the futures are large and rarely needed.
+        let pool = self.clone();
+        let mut opening = Box::pin(async move { pool.connect().await });
+        let opened = tokio::select! {
+            biased;
+            opened = &mut opening => opened,
+            Ok((connection, spare)) = Box::pin(self.reuse_instead(purpose)) => {
+                self.finish_opening(opening, spare);
+                return Ok(Some(Lease::new(self, connection, slot, true)));
+            }
+        };
+
+        match opened {
+            Ok(connection) if connection.serves(purpose) => {
+                Ok(Some(Lease::new(self, connection, slot, false)))
+            }
+            Ok(connection) => {
+                self.keep(connection);
+                Err(Self::unavailable("the server is read-only").into())
+            }
+            // Other connections are open (one reference is the pool's own), so wait for those.
+            Err(ConnectError { error, .. }) if Arc::strong_count(&self.0.open) > 1 => {
+                let error = &error as &dyn std::error::Error;
+                tracing::warn!(target: LOG_TARGET, error, "the server grants no further connection");
+                self.set_aside(slot);
+                Ok(None)
+            }
+            // The server may not have noticed yet that others were closed.
+            Err(refusal) if refusal.is_too_many => {
+                sleep(RETRY_PAUSE).await;
+                Err(refusal)
+            }
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    async fn slot(&self, purpose: Purpose) -> Result<Slot, StoreError> {
+        let permit = async |semaphore: &Arc<Semaphore>| {
+            let permit = Arc::clone(semaphore).acquire_owned().await;
+            permit.map_err(|_| Self::unavailable("the pool is closed"))
+        };
+        let write = match purpose {
+            Purpose::Read => None,
+            Purpose::Maintenance | Purpose::Change => Some(permit(&self.0.write_slots).await?),
+        };
+        Ok(Slot {
+            permit: permit(&self.0.slots).await?,
+            _write: write,
+        })
+    }
+
+    /// Waits for an open connection once a new one is overdue: a full pooler does not refuse a
+    /// client, but lets it wait for minutes. Also returns a second slot, for the new one.
+    async fn reuse_instead(&self, purpose: Purpose) -> Result<(Connection<D>, Slot), StoreError> {
+        sleep(CONNECT_GRACE.min(self.0.timeout / 4)).await;
+        loop {
+            // Under load, connections pass straight to those who queue for a slot.
+            let turn = self.slot(Purpose::Read).await?;
+            if let Some(connection) = self.reuse(purpose, Check::First).await {
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    "a new connection is overdue: the server is overloaded, or a pooler is full"
+                );
+                return Ok((connection, turn));
+            }
+            drop(turn);
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Lets an overdue connection become an idle one, so that the pool grows if logins are slow.
+    fn finish_opening(
+        &self,
+        opening: impl Future<Output = Result<Connection<D>, ConnectError>> + Send + 'static,
+        slot: Slot,
+    ) {
+        let pool = self.clone();
+        let deadline = Deadline::after(self.0.timeout);
+        self.0.spawner.runtime().spawn(async move {
+            if let Some(Ok(connection)) = deadline.within(opening).await {
+                pool.keep(connection);
+            }
+            drop(slot);
+        });
+    }
+
+    async fn connect(&self) -> Result<Connection<D>, ConnectError> {
+        let primaries = self.0.primaries.load(Ordering::SeqCst);
+        let pool = self.clone();
+        let runtime = self.0.spawner.runtime();
+
+        // A socket belongs to the runtime that opens it. The set aborts its task if it is dropped.
+        let mut opening = JoinSet::new();
+        opening.spawn_on(async move { pool.0.driver.connect().await }, &runtime);
+        let opened = opening.join_next().await.and_then(Result::ok);
+        let (inner, role) =
+            opened.ok_or_else(|| Self::unavailable("connecting was interrupted"))??;
+
+        if role == Role::Primary {
+            self.0.primaries.fetch_add(1, Ordering::SeqCst);
+        }
+        Ok(Connection {
+            inner,
+            role,
+            primaries,
+            check_at: Deadline::after(CHECK_INTERVAL),
+            is_checked: true,
+            canary: Task::spawn(&runtime, pending()),
+            _open: Arc::clone(&self.0.open),
+        })
+    }
+
+    /// Leaves a slot unused for a while, so that calls wait for the connections that are open.
+    fn set_aside(&self, slot: Slot) {
+        let permit = slot.permit;
+        self.0.spawner.runtime().spawn(async move {
+            sleep(SHRINK_TIME).await;
+            drop(permit);
+        });
+    }
+
+    fn unavailable(why: &'static str) -> StoreError {
+        StoreError::new(D::NAME, ErrorKind::Unavailable).because(why)
+    }
+}
+
+impl<D: Driver> Connection<D> {
+    /// Returns whether the connection may be used for `purpose`. Writes never go to a read-only
+    /// server: it may still accept those of an administrator, and they would be lost.
+    fn serves(&self, purpose: Purpose) -> bool {
+        self.role == Role::Primary || purpose == Purpose::Read
+    }
+
+    /// Takes the reply to a check, and returns whether the server still has its role.
+    fn confirm(&mut self, role: Role) -> bool {
+        self.is_checked = role == self.role;
+        if self.is_checked && role == Role::Primary {
+            self.check_at = Deadline::after(CHECK_INTERVAL);
+        }
+        self.is_checked
+    }
+}
+
+impl<D: Driver> Clone for Pool<D> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<D: Driver> fmt::Debug for Pool<D> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pool")
+            .field("idle", &self.0.idle.lock().len())
+            .field("timeout", &self.0.timeout)
+            .finish_non_exhaustive()
+    }
+}
