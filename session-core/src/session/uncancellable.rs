@@ -19,7 +19,7 @@ use tracing::Instrument as _;
 
 use super::error::SessionError;
 use super::sessions::Sessions;
-use crate::store::client::backlog::in_vain;
+use crate::store::client::hints::as_abandoned;
 use crate::store::{ErrorKind, StoreError};
 
 /// The interval at which the standby task checks that the caller is still being polled.
@@ -35,8 +35,8 @@ type Work = Arc<Mutex<Option<BoxFuture<'static, ()>>>>;
 #[derive(Clone, Copy)]
 pub(crate) enum Takeover {
     Finish,
-    /// It is finished too, but the store's queues count its calls as wasted.
-    FinishInVain,
+    /// It is finished too, but the store's queues count its calls as abandoned.
+    FinishAsAbandoned,
     Cancel,
 }
 
@@ -55,8 +55,12 @@ impl Sessions {
         &self,
         work: BoxFuture<'static, Result<T, SessionError>>,
     ) -> Result<T, SessionError> {
-        let writing =
-            self.run_with_standby(work, MAX_PAUSE, pending().boxed(), Takeover::FinishInVain);
+        let writing = self.run_with_standby(
+            work,
+            MAX_PAUSE,
+            pending().boxed(),
+            Takeover::FinishAsAbandoned,
+        );
         // Boxed, so that the futures of handlers stay small.
         let result = Box::pin(writing).await;
         result.unwrap_or_else(|| {
@@ -137,7 +141,7 @@ impl Sessions {
         let abandoned = work.lock().take();
         match (abandoned, takeover) {
             (Some(work), Takeover::Finish) => work.await,
-            (Some(work), Takeover::FinishInVain) => in_vain(work).await,
+            (Some(work), Takeover::FinishAsAbandoned) => as_abandoned(work).await,
             (None, _) | (_, Takeover::Cancel) => {}
         }
     }

@@ -11,7 +11,7 @@ use crate::id::SessionId;
 use crate::limits::SignInLimit;
 use crate::name::Subject;
 use crate::session::clock::StoreClock;
-use crate::store::client::backlog::urgent_if;
+use crate::store::client::hints::urgent_if;
 use crate::store::{
     Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record,
     Remember, SessionStore, SharedStore, SignInOutcome, StoreError, StoreFacts, wait,

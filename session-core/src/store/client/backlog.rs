@@ -1,83 +1,83 @@
-//! The order of service in every queue in front of a server.
+//! An adaptive LIFO queue: FIFO normally, and LIFO for overdue calls under overload. It orders the
+//! calls of every `Batcher` and `Limiter`.
 //!
-//! First come, first served, for as long as that works, however slowly. It stops working when the
-//! wait is as long as the callers' patience: each then gives up just after its turn has come, and
-//! the server works for nobody. From then on the queue is *overloaded*. Callers that have waited
-//! for half a second are *overdue*, and let all newer ones go first.
+//! FIFO is fair, and works however slow the server is, until the wait is as long as the callers'
+//! patience. Each then gives up just after its call was sent, and the server works for nobody. Such
+//! a call is *abandoned*. A caller that leaves while it is still queued costs the server nothing,
+//! and does not count.
 //!
-//! Overdue callers may starve even under a load that could be served in order. So their failures
-//! prove nothing: after a few seconds, the queue tries the usual order again.
+//! | [`State`] | begins | new urgent calls go first | calls become overdue |
+//! |---|---|---|---|
+//! | normal | at first, and 20 s after an overload began | no | no |
+//! | overloaded | when more than 1 in 4 sent calls are [abandoned](Backlog::note_abandoned), or by [adoption](Backlog::adopt_overload) | yes | after waiting 500 ms, or [less](Backlog::max_wait) |
+//! | recovering | 7 s after an overload began | yes | no |
+//!
+//! The state only decides how calls are marked, and a call keeps its marks when the state changes.
+//! The order of service is always the same, which is plain FIFO while no call is marked:
+//!
+//! 1. [urgent](hints::urgent_if) calls that are not overdue, the oldest first;
+//! 2. the other calls that are not overdue, the oldest first;
+//! 3. overdue calls, urgent or not, the newest first: it has the most time left.
+//!
+//! The queue refuses and drops nothing. An overdue call waits until it is served or its caller
+//! leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::store::client::hints;
 use crate::store::client::wait::now;
 
 /// The time from which a call counts as slow. A caller that leaves earlier has other reasons.
 pub(crate) const SLOW_CALL: Duration = Duration::from_millis(500);
 
-/// The fewest wasted turns that begin an overload. Fewer may be chance.
-const MIN_WASTED: usize = 8;
+/// An abandoned call adds this to the score, and a sent call takes 1 off. So the score only grows
+/// while more than one in so many calls are abandoned.
+const ABANDONED_WEIGHT: usize = 4;
+/// The fewest abandoned calls that begin an overload. Fewer may be chance.
+const MIN_ABANDONED: usize = 8;
+/// If calls are sent many at once, one in so many of them must be abandoned, too. Each such round
+/// clears the score, so the threshold must be a share of one round.
+const ROUND_DIVISOR: usize = 4;
+/// A request may have to queue several times, so one wait gets only a share of a caller's patience.
+const PATIENCE_DIVISOR: u32 = 4;
 
-/// The weight of a wasted turn: an overload begins only if more than one in so many is wasted.
-const WASTED_TURN: usize = 4;
-
-/// The time for which a queue stays overloaded.
+/// The time for which a queue stays overloaded. Overdue calls may starve even under a load that
+/// could be served in order, so their failures prove nothing: only trying FIFO again does. If it is
+/// tried much sooner, more calls fail after a stall at high load.
 const OVERLOAD_TIME: Duration = Duration::from_secs(7);
-/// The time for which an overload counts as recent. By then, a spike has caused the next one.
+/// The time from the beginning of an overload to the end of the recovery. If the spike lasts, it
+/// has caused the next overload by then.
 const RECENT_TIME: Duration = Duration::from_secs(20);
 
-tokio::task_local! {
-    static IS_URGENT: bool;
-    static IN_VAIN: ();
-    static OVERLOADED_AT: Option<Instant>;
-}
-
-/// Lets an urgent call go first during and just after an overload, unless it is overdue.
-///
-/// Sign-outs and hard renewals are urgent, and so is the rest of a sign-in that has had its first
-/// turn. If each of its calls took its chance anew, the server would begin many sign-ins, and
-/// finish few.
-pub(crate) fn urgent_if<F: Future>(is_urgent: bool, call: F) -> impl Future<Output = F::Output> {
-    IS_URGENT.scope(is_urgent, call)
-}
-
-/// Runs work whose client has left. Its calls wait for their replies, but count as given up.
-pub(crate) fn in_vain<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    IN_VAIN.scope((), work)
-}
-
-pub(super) fn is_in_vain() -> bool {
-    IN_VAIN.try_with(|()| ()).is_ok()
-}
-
-/// Runs the work of a batch, and lets the pool [learn](Backlog::adopt_overload) when the batcher's
-/// last overload began.
-pub(super) fn share_overload<F: Future>(
-    overloaded_at: Option<Instant>,
-    work: F,
-) -> impl Future<Output = F::Output> {
-    OVERLOADED_AT.scope(overloaded_at, work)
+/// The state of a queue, which follows from the time since its last overload began.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Normal,
+    Overloaded,
+    /// FIFO is on trial: the next overload may begin at any time.
+    Recovering,
 }
 
 /// The callers that wait for a server, each with an item. They are numbered as they arrive.
 #[derive(Debug)]
 pub(super) struct Backlog<T> {
     waiting: BTreeMap<u64, (Instant, T)>,
-    /// The waiting callers that [go first](urgent_if).
+    /// The waiting callers that are marked as urgent.
     urgent: BTreeSet<u64>,
     next_number: u64,
-    /// Callers with lower numbers are overdue.
+    /// Callers with lower numbers are marked as overdue.
     overdue_below: u64,
-    /// The number of wasted turns that begins an overload.
-    max_wasted: usize,
-    /// Each wasted turn adds [`WASTED_TURN`], and each turn takes one off.
-    waste: usize,
+    /// The score at which an overload begins.
+    overload_score: usize,
+    /// The evidence of an overload: see [`ABANDONED_WEIGHT`].
+    score: usize,
     /// The beginning of the last overload.
     overloaded_at: Option<Instant>,
-    /// The wait after which a caller is overdue in an overload.
+    /// The wait after which a caller is overdue in an overload: [`SLOW_CALL`] or, if that is less,
+    /// a quarter of the patience of the last caller whose leaving began an overload.
     max_wait: Duration,
 }
 
@@ -89,16 +89,16 @@ pub(super) struct Arrival {
 }
 
 impl<T> Backlog<T> {
-    /// An empty backlog, whose callers get their turns up to `at_once` at a time.
+    /// An empty backlog, whose calls are sent up to `at_once` at a time.
     pub(super) fn new(at_once: usize) -> Self {
+        let abandoned_calls = (at_once / ROUND_DIVISOR).max(MIN_ABANDONED);
         Self {
             waiting: BTreeMap::new(),
             urgent: BTreeSet::new(),
             next_number: 0,
             overdue_below: 0,
-            // Each round of turns clears the waste, so the limit must be a share of one round.
-            max_wasted: (at_once / WASTED_TURN).max(MIN_WASTED),
-            waste: 0,
+            overload_score: abandoned_calls * ABANDONED_WEIGHT,
+            score: 0,
             overloaded_at: None,
             max_wait: SLOW_CALL,
         }
@@ -108,34 +108,32 @@ impl<T> Backlog<T> {
         self.waiting.len()
     }
 
+    fn state(&self) -> State {
+        match self.overloaded_at.map(|at| now() - at) {
+            Some(age) if age < OVERLOAD_TIME => State::Overloaded,
+            Some(age) if age < RECENT_TIME => State::Recovering,
+            _ => State::Normal,
+        }
+    }
+
     pub(super) fn is_overloaded(&self) -> bool {
-        self.became_overloaded_within(OVERLOAD_TIME)
+        self.state() == State::Overloaded
     }
 
-    fn was_recently_overloaded(&self) -> bool {
-        self.became_overloaded_within(RECENT_TIME)
-    }
-
-    /// Returns `true` during and just after an overload, until the queue has caught up.
+    /// Returns `true` during an overload and its recovery, until the queue has caught up.
     pub(super) fn is_behind(&self) -> bool {
         let oldest = self.waiting.values().next();
-        self.was_recently_overloaded() && oldest.is_some_and(|(at, _)| now() - *at >= self.max_wait)
-    }
-
-    fn became_overloaded_within(&self, time: Duration) -> bool {
-        self.overloaded_at.is_some_and(|at| now() - at < time)
+        self.state() != State::Normal && oldest.is_some_and(|(at, _)| now() - *at >= self.max_wait)
     }
 
     pub(super) const fn overloaded_at(&self) -> Option<Instant> {
         self.overloaded_at
     }
 
-    /// Adopts the overload of the batcher whose batch is running. Both wait for the same server,
-    /// but the busier queue notices much sooner.
-    pub(super) fn adopt_overload(&mut self) {
-        if let Ok(of_batcher) = OVERLOADED_AT.try_with(|at| *at) {
-            self.overloaded_at = self.overloaded_at.max(of_batcher);
-        }
+    /// Adopts the overload of another queue for the same server. The busier queue notices it much
+    /// sooner, and until this one does, its calls take the server's time from the other's.
+    pub(super) fn adopt_overload(&mut self, overloaded_at: Option<Instant>) {
+        self.overloaded_at = self.overloaded_at.max(overloaded_at);
     }
 
     pub(super) fn contains(&self, number: u64) -> bool {
@@ -149,12 +147,12 @@ impl<T> Backlog<T> {
             .map(|(number, (_, item))| (*number, item))
     }
 
+    /// Adds a caller, which is urgent if its [hint](hints::urgent_if) says so.
     pub(super) fn push(&mut self, item: T) -> Arrival {
         let number = self.next_number;
         self.next_number += 1;
 
-        if self.was_recently_overloaded() && IS_URGENT.try_with(|is_urgent| *is_urgent) == Ok(true)
-        {
+        if self.state() != State::Normal && hints::is_urgent() {
             self.urgent.insert(number);
         }
 
@@ -163,8 +161,8 @@ impl<T> Backlog<T> {
         Arrival { number, at }
     }
 
-    /// The waiting callers, in the order of service. Of those that are overdue, the newest have the
-    /// most time left.
+    /// The waiting callers, in the order of service. In an overload, this first marks those that
+    /// have become overdue.
     pub(super) fn in_order(&mut self) -> impl Iterator<Item = (u64, &T)> {
         if self.is_overloaded() {
             let mut callers = self.waiting.range(self.overdue_below..);
@@ -189,24 +187,26 @@ impl<T> Backlog<T> {
     }
 
     /// Notes that a call is sent to the server.
-    pub(super) const fn note_turn(&mut self) {
-        self.waste = self.waste.saturating_sub(1);
+    pub(super) const fn note_sent(&mut self) {
+        self.score = self.score.saturating_sub(1);
     }
 
-    /// Notes that a caller whose call was sent has left before the reply.
-    pub(super) fn note_wasted_turn(&mut self, caller: Arrival) {
+    /// Notes that a caller whose call was sent has left before the reply, and begins an overload if
+    /// too many have.
+    pub(super) fn note_abandoned(&mut self, caller: Arrival) {
+        // Only a slow call that was served in FIFO order is evidence that FIFO fails. So these
+        // calls never prolong an overload: it ends, and begins again.
         let patience = now() - caller.at;
         let was_served_in_order = !self.is_overloaded() && caller.number >= self.overdue_below;
         if !was_served_in_order || patience < SLOW_CALL {
             return;
         }
 
-        self.waste += WASTED_TURN;
-        if self.waste / WASTED_TURN >= self.max_wasted {
-            self.waste = 0;
+        self.score += ABANDONED_WEIGHT;
+        if self.score >= self.overload_score {
+            self.score = 0;
             self.overloaded_at = Some(now());
-            // A request may have to queue several times.
-            self.max_wait = SLOW_CALL.min(patience / 4);
+            self.max_wait = SLOW_CALL.min(patience / PATIENCE_DIVISOR);
         }
     }
 
@@ -222,6 +222,7 @@ mod tests {
     use tokio::time::advance;
 
     use super::*;
+    use crate::store::client::hints::urgent_if;
 
     fn order(backlog: &mut Backlog<&'static str>) -> Vec<&'static str> {
         backlog.in_order().map(|(_, name)| *name).collect()
@@ -230,7 +231,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_an_overload_changes_the_order() {
         let mut backlog = Backlog::new(1);
-        let leavers = [(); MIN_WASTED].map(|()| backlog.push("leaver"));
+        let leavers = [(); MIN_ABANDONED].map(|()| backlog.push("leaver"));
         backlog.push("oldest");
         urgent_if(true, async { backlog.push("old") }).await;
 
@@ -242,7 +243,7 @@ mod tests {
         assert_eq!(order(&mut backlog), ["oldest", "old", "new"]);
 
         for leaver in leavers {
-            backlog.note_wasted_turn(leaver);
+            backlog.note_abandoned(leaver);
         }
         urgent_if(true, async { backlog.push("urgent") }).await;
         assert_eq!(order(&mut backlog), ["urgent", "new", "old", "oldest"]);

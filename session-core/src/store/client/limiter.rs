@@ -1,11 +1,14 @@
-//! A limit on the concurrent calls to a server.
+//! A limit on the concurrent calls to a server: a semaphore whose waiters are served in the order
+//! of a [`Backlog`].
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
-use crate::store::client::backlog::{Arrival, Backlog, is_in_vain};
+use crate::store::client::backlog::{Arrival, Backlog};
+use crate::store::client::hints;
 use crate::store::client::wait::Deadline;
 
 /// Lets a few calls to a server run at a time. The others wait in the order of a
@@ -37,8 +40,17 @@ struct State {
 pub(super) struct Permit {
     state: Arc<Mutex<State>>,
     arrival: Arrival,
-    /// Set while the server works on the call. If the permit is dropped then, that was in vain.
-    awaits_reply: bool,
+    progress: Progress,
+}
+
+/// The progress of a permit's call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Unsent,
+    /// If the permit is dropped now, the call counts as abandoned.
+    Sent,
+    /// The reply has reached a client that was still waiting for it.
+    Delivered,
 }
 
 impl Limiter {
@@ -80,18 +92,19 @@ impl Limiter {
             arrival
         };
 
+        // Made before the wait, so that a caller that leaves gives up its place in the queue.
         let permit = Permit {
             state: Arc::clone(&self.0),
             arrival,
-            awaits_reply: false,
+            progress: Progress::Unsent,
         };
         let _ = granted.await;
         permit
     }
 
     /// See [`Backlog::adopt_overload`].
-    pub(super) fn adopt_overload(&self) {
-        self.0.lock().waiting.adopt_overload();
+    pub(super) fn adopt_overload(&self, overloaded_at: Option<Instant>) {
+        self.0.lock().waiting.adopt_overload(overloaded_at);
     }
 }
 
@@ -120,20 +133,23 @@ impl State {
 
 impl Permit {
     pub(super) fn note_sent(&mut self) {
-        self.state.lock().waiting.note_turn();
-        self.awaits_reply = true;
+        self.state.lock().waiting.note_sent();
+        self.progress = Progress::Sent;
     }
 
     pub(super) fn note_reply(&mut self) {
-        self.awaits_reply = is_in_vain();
+        // Work that is being finished for a client that has left delivers its reply to nobody.
+        if !hints::is_abandoned() {
+            self.progress = Progress::Delivered;
+        }
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
         let mut state = self.state.lock();
-        if self.awaits_reply {
-            state.waiting.note_wasted_turn(self.arrival);
+        if self.progress == Progress::Sent {
+            state.waiting.note_abandoned(self.arrival);
         }
 
         let was_waiting = state.waiting.remove(self.arrival.number).is_some();

@@ -3,13 +3,14 @@
 //! | for | modules |
 //! |---|---|
 //! | reaching the server | `server_url`, `login`, `pem`, `redact`, `startup` |
-//! | queueing for it | `batch`, `limiter` and `pool`, which all serve in the order of `backlog` |
+//! | queueing for it | `batch`, `limiter` and `pool`, which queue in a `backlog` and read `hints` |
 //! | its notifications and its clock | `listener`, `estimate` |
 //! | tasks and timeouts | `runtime`, `wait` |
 
 pub(crate) mod backlog;
 pub mod batch;
 pub(crate) mod estimate;
+pub(crate) mod hints;
 mod limiter;
 #[doc(hidden)]
 pub mod listener;

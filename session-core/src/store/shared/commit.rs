@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use crate::id::SessionId;
 use crate::limits::SignInLimit;
-use crate::store::client::backlog::urgent_if;
 use crate::store::client::estimate::Estimate;
+use crate::store::client::hints::urgent_if;
 use crate::store::client::wait::{Deadline, Turn, Turns, now};
 use crate::store::contract::change::Change;
 use crate::store::contract::error::{ErrorKind, StoreError};

@@ -8,10 +8,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::store::client::backlog::{Arrival, is_in_vain, share_overload};
+use crate::store::client::backlog::Arrival;
 use crate::store::client::batch::pending::{Batch, Caller};
 use crate::store::client::batch::queue::Queue;
 use crate::store::client::batch::{BatchFailure, BatchSender, Batching};
+use crate::store::client::hints;
 use crate::store::client::runtime::Spawner;
 use crate::store::client::wait::Deadline;
 use crate::store::contract::error::{Applied, ErrorKind, StoreError};
@@ -245,7 +246,7 @@ impl<S: BatchSender> Shared<S> {
     /// stack while it runs, which overflows in a debug build.
     fn send_next_boxed(&self, deadline: Deadline) -> impl Future<Output = ()> {
         let overloaded_at = self.queue.lock().overloaded_at();
-        share_overload(overloaded_at, Box::pin(self.send_next(deadline)))
+        hints::share_overload(overloaded_at, Box::pin(self.send_next(deadline)))
     }
 
     /// Waits for a connection until `deadline`, and sends the operations that are next by then.
@@ -423,8 +424,9 @@ impl<S: BatchSender> WaitingCaller<'_, S> {
             reply = deadline.within(&mut self.reply).await;
         }
 
-        // The timeout of a whole batch arrives as a reply.
-        self.is_done = reply.is_some() && !deadline.has_passed() && !is_in_vain();
+        // Unless it is done, the call counts as abandoned when this is dropped. So does a late one,
+        // because the timeout of a whole batch arrives as a reply.
+        self.is_done = reply.is_some() && !deadline.has_passed() && !hints::is_abandoned();
         match reply {
             Some(Ok(reply)) => reply,
             // The task was dropped, or the sender returned too few replies.

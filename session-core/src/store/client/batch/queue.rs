@@ -134,7 +134,7 @@ impl<S: BatchSender> Queue<S> {
         let removed = self.waiting.remove(caller.number);
         match &removed {
             Some(removed) => self.waiting_bytes -= removed.bytes,
-            None => self.waiting.note_wasted_turn(caller),
+            None => self.waiting.note_abandoned(caller),
         }
         removed.is_some()
     }
@@ -182,7 +182,7 @@ impl<S: BatchSender> Queue<S> {
         let mut batch = Batch::new();
         for number in chosen {
             if let Some(next) = self.waiting.remove(number) {
-                self.waiting.note_turn();
+                self.waiting.note_sent();
                 batch.push(next.operation, next.caller);
             }
         }

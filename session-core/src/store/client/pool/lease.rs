@@ -15,7 +15,8 @@ pub struct Lease<D: Driver> {
     pool: Pool<D>,
     /// `None` only while this is dropped.
     held: Option<(Connection<D>, Slot)>,
-    /// A call outside a batch has this or the next.
+    /// The permit of `unbatched`. A call outside a batch has this or an `extra_read`. Unless the
+    /// connection is kept at the end, the call counts as abandoned.
     pub(super) permit: Option<Permit>,
     pub(super) extra_read: Option<OwnedSemaphorePermit>,
     begun: Instant,

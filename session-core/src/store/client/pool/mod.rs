@@ -1,21 +1,45 @@
-//! The connection pool of the SQL stores.
+//! The connection pool of the SQL stores, with admission control in front of it.
 //!
 //! sqlx's own pool pings the server whenever a connection is returned, which doubles the round
-//! trips of a single statement. This one has the guards that a store on a server needs:
+//! trips of a single statement. A *slot* is a permit to use one of the `max` connections. A
+//! *pooler* is a proxy that pools connections in front of the server.
 //!
-//! - It follows the primary. Every connection asks twice a second whether its server still takes
-//!   writes. One to a read-only server only reads, and is replaced after half a second.
-//! - An idle connection is checked before it is used, and closed before a firewall drops it. Only a
-//!   load can be [its own check](Pool::load).
-//! - A statement that nobody waits for any more keeps its slot until the server is done with it.
-//!   Some slots are left to reads.
-//! - If the server grants no further connection, or a pooler queues it, calls wait for those that
-//!   are open.
-//! - Only so many single calls queue for slots at a time, so a rush of them does not stop batches.
-//! - A check or a login goes on if its caller leaves.
+//! # What a call waits for
 //!
-//! A *slot* is a permit to use one connection. A *pooler* is a proxy that pools connections in
-//! front of the server.
+//! A call acquires these in this order, and its [`Lease`] holds them. The caller applies the
+//! timeout.
+//!
+//! | | limit | permits | needed by | order | why |
+//! |---|---|---|---|---|---|
+//! | 1 | `unbatched` | 8 × `max`; `max` while overloaded | [`Pool::acquire`] | adaptive LIFO: see `backlog` | a rush of single calls must not stop batches, nor begin more sign-ins than can be finished |
+//! | | or `extra_reads` | a fifth of `max` | its reads, which take whichever comes first, but wait only 500 ms for this one | FIFO | commits that hang may use up `unbatched` |
+//! | 2 | `write_slots` | `max`, less that fifth | all but reads | FIFO | commits that hang must leave slots to reads |
+//! | 3 | `slots` | `max` | all | FIFO | the server's connections are limited |
+//! | 4 | a connection | | all | | see below |
+//!
+//! [`Pool::acquire_for_batch`] and [`Pool::load`] skip step 1, because they have queued in a
+//! batcher. Nobody waits for the other two semaphores, `spare_slot` and `probing`: a call that
+//! finds one taken does without it.
+//!
+//! In step 4, the call takes the idle connection that was used last, after a check if one is due.
+//! If there is none, it opens one:
+//!
+//! | the server | the call |
+//! |---|---|
+//! | is slow to accept it, as a full pooler is | after at most 1 s also queues for a second slot, and takes an idle connection if that comes first |
+//! | refuses it, while other connections are open | leaves its slot unused for 1 s, and returns to step 2 |
+//! | has too many, and none is ours | returns to step 2 after 50 ms, up to 20 times |
+//! | refuses it otherwise, or is read-only and the call writes | fails |
+//!
+//! # The life of a connection
+//!
+//! - It follows the primary: it asks twice a second whether its server still takes writes. One to a
+//!   read-only server only reads, and is replaced after half a second.
+//! - While `idle`, it is checked before it is used, and closed before a firewall drops it. Only a
+//!   `load` can be its own check.
+//! - A check or a login goes on if its caller leaves: see `abandoned`.
+//! - A statement that nobody waits for any more keeps its slot until the server is done with it:
+//!   see `unanswered`.
 
 mod abandoned;
 mod idle;
@@ -37,6 +61,7 @@ use tokio::time::sleep;
 use self::idle::{Check, Idle};
 pub use self::lease::{Lease, Release};
 use crate::store::client::backlog::SLOW_CALL;
+use crate::store::client::hints;
 use crate::store::client::runtime::{Spawner, Task};
 use crate::store::client::wait::{Deadline, Limiter};
 use crate::store::contract::error::{Applied, ErrorKind, StoreError};
@@ -58,10 +83,10 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// The number of such retries before the call fails.
 const RETRIES: u32 = 20;
 
-/// The number of single calls that may stand before a batch, for each slot.
+/// The number of unbatched calls that may stand before a batch, for each slot.
 /// With fewer, batches would crowd out sign-ins that the server can serve. Under overload they
 /// should, because a batch serves more users.
-const SINGLES_PER_SLOT: usize = 8;
+const UNBATCHED_PER_SLOT: usize = 8;
 
 /// The database-specific part of a pool.
 pub trait Driver: Send + Sync + 'static {
@@ -149,17 +174,17 @@ struct Shared<D: Driver> {
     timeout: Duration,
     /// The one that was used most recently is last.
     idle: Mutex<Vec<Idle<D>>>,
-    /// One permit for each connection that is not idle.
-    slots: Arc<Semaphore>,
-    /// The slots that writes may take. The others are left to reads, which no commit holds up.
+    /// Step 1: the calls outside batches that hold a slot or queue for one. Reads and writes share
+    /// it, so that no more sign-ins begin than can be finished.
+    unbatched: Limiter,
+    /// Step 1, instead: a few reads beyond that limit.
+    extra_reads: Arc<Semaphore>,
+    /// Step 2: the slots that writes may take. The others are left to reads.
     write_slots: Arc<Semaphore>,
+    /// Step 3: one permit for each connection that is not idle.
+    slots: Arc<Semaphore>,
     /// One slot beyond the limit, for the hedge of the one load that is its own check.
     spare_slot: Arc<Semaphore>,
-    /// The calls outside batches that hold a slot or queue for one. Reads and writes share it, so
-    /// that no more sign-ins begin than can be finished.
-    singles: Limiter,
-    /// A few reads beyond that limit, which commits that hang may use up.
-    extra_reads: Arc<Semaphore>,
     /// The time until which the server counts as slow.
     slow_until: Mutex<Deadline>,
     /// Each connection has a clone, so that they can be counted.
@@ -201,11 +226,11 @@ impl<D: Driver> Pool<D> {
             driver,
             timeout,
             idle: Mutex::default(),
-            slots: Arc::new(Semaphore::new(max)),
-            write_slots: Arc::new(Semaphore::new(max - for_reads)),
-            spare_slot: Arc::new(Semaphore::new(1)),
-            singles: Limiter::with_limits(max.saturating_mul(SINGLES_PER_SLOT), max),
+            unbatched: Limiter::with_limits(max.saturating_mul(UNBATCHED_PER_SLOT), max),
             extra_reads: Arc::new(Semaphore::new(for_reads)),
+            write_slots: Arc::new(Semaphore::new(max - for_reads)),
+            slots: Arc::new(Semaphore::new(max)),
+            spare_slot: Arc::new(Semaphore::new(1)),
             slow_until: Mutex::new(Deadline::after(Duration::ZERO)),
             open: Arc::default(),
             primaries: AtomicU64::new(0),
@@ -232,13 +257,13 @@ impl<D: Driver> Pool<D> {
     ///
     /// The driver's, if no connection is open; `Unavailable` for a write to a read-only server.
     pub async fn acquire(&self, purpose: Purpose) -> Result<Lease<D>, StoreError> {
+        // Step 1. `extra_reads` is FIFO even in an overload, so nobody may wait there for long.
         let extra_read = Arc::clone(&self.0.extra_reads).acquire_owned();
-        // That queue is strictly in order, so nobody may wait there for long.
         let extra_read = Deadline::after(SLOW_CALL).within(extra_read);
         let (extra_read, mut permit) = tokio::select! {
             biased;
             Some(Ok(extra)) = extra_read, if purpose == Purpose::Read => (Some(extra), None),
-            permit = self.0.singles.acquire() => (None, Some(permit)),
+            permit = self.0.unbatched.acquire() => (None, Some(permit)),
         };
 
         let mut lease = self.acquire_with(purpose, Check::First).await?;
@@ -261,9 +286,10 @@ impl<D: Driver> Pool<D> {
         self.acquire_with(purpose, Check::First).await
     }
 
+    /// Takes steps 2 to 4, again and again if the server grants no connection.
     async fn acquire_with(&self, purpose: Purpose, check: Check) -> Result<Lease<D>, StoreError> {
         self.0.spawner.note_caller();
-        self.0.singles.adopt_overload();
+        self.0.unbatched.adopt_overload(hints::shared_overload());
 
         let mut retries = 0..RETRIES;
         loop {
@@ -278,7 +304,7 @@ impl<D: Driver> Pool<D> {
         }
     }
 
-    /// Finds or opens a connection for a slot. Returns `None` if the caller must queue again.
+    /// Step 4: finds or opens a connection for a slot. `None` if the caller must queue again.
     async fn lease(
         self,
         slot: Slot,
@@ -312,7 +338,11 @@ impl<D: Driver> Pool<D> {
             // Other connections are open (one reference is the pool's own), so wait for those.
             Err(ConnectError { error, .. }) if Arc::strong_count(&self.0.open) > 1 => {
                 let error = &error as &dyn std::error::Error;
-                tracing::warn!(target: LOG_TARGET, error, "the server grants no further connection");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    error,
+                    "the server grants no further connection"
+                );
                 self.set_aside(slot);
                 Ok(None)
             }
@@ -325,6 +355,7 @@ impl<D: Driver> Pool<D> {
         }
     }
 
+    /// Steps 2 and 3, in this order: a write that waits at step 2 holds no slot that reads need.
     async fn slot(&self, purpose: Purpose) -> Result<Slot, StoreError> {
         let permit = async |semaphore: &Arc<Semaphore>| {
             let permit = Arc::clone(semaphore).acquire_owned().await;

@@ -34,7 +34,8 @@ const MAX_WRITE_BYTES: usize = 1 << 20;
 /// The number of times that a batch is tried as a whole if its commit conflicts.
 const BATCH_ATTEMPTS: usize = 8;
 /// The batches of reads in flight while changes are behind in an overload. A read takes one round
-/// trip and a transaction several, so more would leave too little of the server to changes.
+/// trip and a transaction several, so more would leave too little of the server to changes, and
+/// fewer sign-ins would succeed.
 const THROTTLED_BATCHES: usize = 2;
 
 /// The most that a transaction writes if several calls share it.
@@ -415,6 +416,7 @@ pub(super) struct Find {
 #[derive(Debug)]
 pub(super) struct Finds<D: Database> {
     steps: Arc<Batcher<Steps<D>>>,
+    /// Has [`THROTTLED_BATCHES`] permits, which reads only need while `steps` is behind.
     throttle: Arc<Semaphore>,
 }
 
