@@ -17,7 +17,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use serde::{Deserialize, Serialize};
 
-use super::hook::database_error;
+use super::hook::{Tracked, database_error};
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
@@ -227,11 +227,14 @@ impl SessionHandle {
         let checked = match known {
             Some((id, checked)) if id == live.id => checked,
             _ => {
-                let checked = self.track_task(pin!(self.check_users(&live))).await?;
-                if checked != Checked::Valid && self.hook_has_moved() {
-                    let detail = "`Users::load` found no valid user outside its caller's task";
-                    return Err(database_error(detail.into()));
-                }
+                let checked = match self.track_task(pin!(self.check_users(&live))).await? {
+                    Tracked::Returned(Checked::Valid) => Checked::Valid,
+                    Tracked::Returned(checked) if !self.hook_has_moved() => checked,
+                    Tracked::Returned(_) | Tracked::PanickedAfterMove => {
+                        let detail = "`Users::load` found no valid user outside its caller's task";
+                        return Err(database_error(detail.into()));
+                    }
+                };
 
                 if checked == Checked::ImpersonatedUserGone {
                     self.return_to_impersonator().await?;

@@ -66,12 +66,22 @@ impl Sessions {
     }
 }
 
+/// The end of a check whose task was [tracked](SessionHandle::track_task).
+pub(crate) enum Tracked {
+    Returned(Checked),
+    /// The hook has panicked in another task, as it does if a task-local is missing. That is not
+    /// the fault of its caller, which must neither panic nor take the user for valid.
+    PanickedAfterMove,
+}
+
 impl SessionHandle {
     /// Runs a check that calls the hook, and records if it moves.
+    ///
+    /// A panic is passed on, unless the hook has moved.
     pub(crate) async fn track_task(
         &self,
         mut check: impl Future<Output = Result<Checked, SessionError>> + Unpin,
-    ) -> Result<Checked, SessionError> {
+    ) -> Result<Tracked, SessionError> {
         let first_task = task::try_id();
         let tracked = poll_fn(|context| {
             if task::try_id() != first_task {
@@ -81,9 +91,8 @@ impl SessionHandle {
         });
 
         match AssertUnwindSafe(tracked).catch_unwind().await {
-            Ok(checked) => checked,
-            // A missing task-local panics. That is not the caller's fault, but must not hide a ban.
-            Err(_) if self.hook_has_moved() => Ok(Checked::Ended),
+            Ok(checked) => checked.map(Tracked::Returned),
+            Err(_) if self.hook_has_moved() => Ok(Tracked::PanickedAfterMove),
             Err(panic) => resume_unwind(panic),
         }
     }

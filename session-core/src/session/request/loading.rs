@@ -16,7 +16,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
 use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task;
 use tokio::time::Sleep;
 
@@ -59,9 +59,10 @@ impl Loading {
     ) -> Result<(), SessionError> {
         let load = load.shared();
         let call = Arc::new(Call::new(&load));
-        let _permit = call.done.try_acquire();
-        // Dropped before the permit, so that nobody takes over a load that is being cancelled.
-        let mut load = load;
+        let mut running = Running {
+            load,
+            _done_on_drop: call.done.close_until_dropped(),
+        };
 
         while let Err(earlier) = self.try_begin(&call) {
             // Boxed, because it is rare, and would make the future of every call larger.
@@ -71,7 +72,7 @@ impl Loading {
         let loaded = poll_fn(|context| {
             call.waker.register(context.waker());
             call.polls.fetch_add(1, Ordering::Relaxed);
-            load.poll_unpin(context)
+            running.load.poll_unpin(context)
         })
         .await;
 
@@ -93,6 +94,15 @@ impl Loading {
     }
 }
 
+/// A call of [`Loading::run`], as its own caller holds it.
+///
+/// Fields are dropped in their order, and this order matters: if the call were done while its load
+/// still exists, a waiting call could take over a load that is being cancelled.
+struct Running<'a> {
+    load: Shared<Load>,
+    _done_on_drop: Option<SemaphorePermit<'a>>,
+}
+
 /// A call of [`Loading::run`], as those who wait for it see it.
 #[derive(Debug)]
 struct Call {
@@ -100,8 +110,8 @@ struct Call {
     task: Option<task::Id>,
     waker: AtomicWaker,
     polls: AtomicUsize,
-    /// The signal that the call has returned or was dropped, which frees its only permit.
-    done: Semaphore,
+    /// Opens when the call has returned or was dropped.
+    done: Latch,
 }
 
 impl Call {
@@ -111,7 +121,7 @@ impl Call {
             task: task::try_id(),
             waker: AtomicWaker::new(),
             polls: AtomicUsize::new(0),
-            done: Semaphore::new(1),
+            done: Latch::new(),
         }
     }
 
@@ -125,7 +135,7 @@ impl Call {
         if self.task != task::try_id() {
             tokio::select! {
                 biased;
-                _ = self.done.acquire() => {}
+                () = self.done.opened() => {}
                 () = self.parked(max_pause, timer) => {}
             }
         }
@@ -151,5 +161,26 @@ impl Call {
                 pause = Duration::ZERO;
             }
         }
+    }
+}
+
+/// A signal for any number of waiters, which a drop can give. It is a semaphore whose only permit
+/// is taken while it is closed.
+#[derive(Debug)]
+struct Latch(Semaphore);
+
+impl Latch {
+    fn new() -> Self {
+        Self(Semaphore::new(1))
+    }
+
+    /// Returns a guard, unless the latch is closed already.
+    fn close_until_dropped(&self) -> Option<SemaphorePermit<'_>> {
+        self.0.try_acquire().ok()
+    }
+
+    async fn opened(&self) {
+        // The permit passes straight on to the next waiter.
+        let _ = self.0.acquire().await;
     }
 }

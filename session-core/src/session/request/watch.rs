@@ -6,7 +6,13 @@
 //! - at a notification, and when the session is due to expire;
 //! - by a new call, at most once a second, if the store has failed or its feed does not work.
 //!
-//! `data/stream.rs` makes the checks.
+//! A request's [`Watch`] has two checks, which run side by side. Each is a shared future, so the
+//! next call of `ended` goes on polling it where a dropped one left off.
+//!
+//! | check | asks | result | made in |
+//! |---|---|---|---|
+//! | [`SessionCheck`] | the store | [`SessionFinding`] | `data/stream.rs` |
+//! | [`UserCheck`] | the application's `Users` | [`UserFinding`] | `data/user_check.rs` |
 
 use std::ops::ControlFlow;
 use std::pin::pin;
@@ -36,13 +42,13 @@ const QUICK_MESSAGE: Duration = Duration::from_millis(5);
 pub(crate) struct Watch {
     /// Set while `ended` is loading the session for its request.
     pub(crate) first_load: Option<Shared<BoxFuture<'static, ()>>>,
-    pub(crate) last_check: Option<Arc<Check>>,
+    pub(crate) last_check: Option<Arc<SessionCheck>>,
 }
 
 impl Watch {
     /// Returns the last check, unless it was for another secret: the request may have signed in
     /// since, or renewed its cookie.
-    pub(crate) fn last_check_of(&self, secret: &SecretHash) -> Option<Arc<Check>> {
+    pub(crate) fn last_check_of(&self, secret: &SecretHash) -> Option<Arc<SessionCheck>> {
         self.last_check
             .clone()
             .filter(|check| check.secret == *secret)
@@ -51,9 +57,9 @@ impl Watch {
 
 /// One check that a session is still live, in progress or done.
 #[derive(Debug)]
-pub(crate) struct Check {
+pub(crate) struct SessionCheck {
     pub(crate) secret: SecretHash,
-    pub(crate) finding: Shared<BoxFuture<'static, Finding>>,
+    pub(crate) finding: Shared<BoxFuture<'static, SessionFinding>>,
     /// The latest check of the user, which may have begun with an earlier check of the session.
     pub(crate) user: UserCheck,
     /// Notified if the finding may be outdated.
@@ -63,36 +69,36 @@ pub(crate) struct Check {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Finding {
+pub(crate) enum SessionFinding {
     LiveUntil(Timestamp),
     Ended,
     /// The store has failed. An outage is not an end.
     Failed,
 }
 
-impl Check {
+impl SessionCheck {
     /// Waits until this check is outdated, or breaks if the session has ended or its user is gone.
     pub(crate) async fn wait(
         &self,
-        caller: Caller,
+        began: Began,
         store_time: impl Fn() -> Timestamp,
     ) -> ControlFlow<()> {
         let finding = self.user.unless_gone(self.finding.clone()).await?;
         let now = wait::now();
 
         let mut due = match finding {
-            Finding::Ended => return ControlFlow::Break(()),
-            Finding::LiveUntil(end) => now + end.since(store_time()).min(POLL_INTERVAL),
-            Finding::Failed => self.next_poll,
+            SessionFinding::Ended => return ControlFlow::Break(()),
+            SessionFinding::LiveUntil(end) => now + end.since(store_time()).min(POLL_INTERVAL),
+            SessionFinding::Failed => self.next_poll,
         };
         due = due.min(self.next_poll);
 
-        let is_doubtful = finding == Finding::Failed || !self.waiter.has_working_feed;
-        match caller {
-            Caller::Later if is_doubtful => due = due.min(self.began_at + RETRY_INTERVAL),
-            Caller::Later => {}
+        let is_doubtful = finding == SessionFinding::Failed || !self.waiter.has_working_feed;
+        match began {
+            Began::InEarlierCall if is_doubtful => due = due.min(self.began_at + RETRY_INTERVAL),
+            Began::InEarlierCall => {}
             // The store's clock may be a little behind ours, so an expiry can seem due for a while.
-            Caller::Same => due = due.max(now + Duration::from_millis(1)),
+            Began::InThisCall => due = due.max(now + Duration::from_millis(1)),
         }
 
         let outdated = pin!(async {
@@ -105,20 +111,19 @@ impl Check {
     }
 }
 
-/// The call of `ended` that waits for a check.
+/// The call of `ended` in which a check began, as the call that now waits for it sees it.
 #[derive(Clone, Copy)]
-pub(crate) enum Caller {
-    /// The check began during this call.
-    Same,
-    /// The check is older than the call.
-    Later,
+pub(crate) enum Began {
+    InThisCall,
+    InEarlierCall,
 }
 
 /// One check that a session's user is still valid, in progress or done.
 #[derive(Clone, Debug)]
 pub(crate) struct UserCheck {
     pub(crate) finding: Shared<BoxFuture<'static, UserFinding>>,
-    pub(crate) calls: Calls,
+    /// Tells the check when nobody is polling it any more.
+    pub(crate) calls: CallCounter,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -155,29 +160,53 @@ impl UserCheck {
     }
 }
 
-/// Counts the calls that have waited for a check. Each holds a receiver until it is dropped.
+/// Counts the calls of `ended` that wait for a check of the user: how many have ever begun, and
+/// whether one is still active.
+///
+/// The channel carries no messages. Its value is the first count, and each [`ActiveCall`] is one of
+/// its receivers, because a sender can wait until it has none.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Calls(watch::Sender<u64>);
+pub(crate) struct CallCounter(watch::Sender<u64>);
 
-impl Calls {
-    fn enter(&self) -> watch::Receiver<u64> {
-        self.0.send_modify(|count| *count += 1);
-        self.0.subscribe()
+/// A call counts as active until this is dropped.
+struct ActiveCall {
+    _receiver: watch::Receiver<u64>,
+}
+
+impl CallCounter {
+    fn enter(&self) -> ActiveCall {
+        self.0.send_modify(|begun| *begun += 1);
+        ActiveCall {
+            _receiver: self.0.subscribe(),
+        }
     }
 
     /// Waits until the last call is dropped, and none follows within [`QUICK_MESSAGE`].
     pub(crate) fn stopped(&self) -> BoxFuture<'static, ()> {
-        let calls = self.0.clone();
+        let calls = self.clone();
         Box::pin(async move {
             loop {
-                calls.closed().await;
-                let count = *calls.borrow();
+                calls.until_none_is_active().await;
+                let begun = calls.begun();
                 sleep(QUICK_MESSAGE).await;
 
-                if calls.is_closed() && *calls.borrow() == count {
+                // A call may also have come and gone meanwhile.
+                if calls.none_is_active() && calls.begun() == begun {
                     return;
                 }
             }
         })
+    }
+
+    fn begun(&self) -> u64 {
+        *self.0.borrow()
+    }
+
+    fn none_is_active(&self) -> bool {
+        self.0.is_closed()
+    }
+
+    fn until_none_is_active(&self) -> impl Future<Output = ()> {
+        self.0.closed()
     }
 }
