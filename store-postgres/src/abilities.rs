@@ -72,8 +72,11 @@ impl PostgresStore {
         let Some((last, rows)) = rows.split_last() else {
             return Ok((0, Vec::new()));
         };
-        let checked = usize::try_from(row::get::<i64>(last, row::MORE)?).unwrap_or_default();
-        let expired = rows.iter().map(begun).collect::<Result<Vec<_>, _>>()?;
+        let checked = usize::try_from(row::get::<i64>(last, row::at::CHECKED)?).unwrap_or_default();
+        let expired = rows
+            .iter()
+            .map(live_or_expired)
+            .collect::<Result<Vec<_>, _>>()?;
         Ok((checked, expired.into_iter().flatten().collect()))
     }
 
@@ -86,12 +89,12 @@ impl PostgresStore {
 }
 
 /// The session in a row. Returns `None` if it has ended or cannot be read.
-pub(crate) fn begun(row: &PgRow) -> Result<Option<(SessionId, Record)>, StoreError> {
+pub(crate) fn live_or_expired(row: &PgRow) -> Result<Option<(SessionId, Record)>, StoreError> {
     let Some(id) = row::session_id(row)? else {
         return Ok(None);
     };
     let read = row::stored(row).map(|stored| match stored.state {
-        State::Begun(record) => Some(record),
+        State::LiveOrExpired(record) => Some(record),
         State::Ended(_) => None,
     });
     skip_corrupt(id, read)
@@ -117,7 +120,7 @@ impl Scan for PostgresStore {
             let deadline = self.0.pool.deadline();
             let rows = self.0.pool.rows(query, Purpose::Read, deadline).await?;
             for row in &rows {
-                sessions.extend(begun(row)?);
+                sessions.extend(live_or_expired(row)?);
             }
 
             // If some rows cannot be read, there are fewer sessions than rows, but more rows may

@@ -93,7 +93,7 @@ impl Server for PostgresStore {
             // Another transaction has locked the row of the session, or it has ended.
             // A batch skips locked rows. `held` waits for the lock, so that the rules run again on
             // what that transaction has left.
-            let found = match self.held(id, deadline).await? {
+            let found = match self.read_locked(id, deadline).await? {
                 Some(stored) => stored.into(),
                 None => Snapshot::new(self.clock().estimate()),
             };

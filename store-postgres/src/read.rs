@@ -10,7 +10,7 @@ use session_core::store::wait::Deadline;
 use session_core::store::{Fence, LoadOutcome, Record, SessionId, StoreError, Subject, Timestamp};
 
 use crate::error::unexpected_reply;
-use crate::sql::row::{self, State, Stored};
+use crate::sql::row::{self, State, Stored, at};
 use crate::store::PostgresStore;
 
 impl PostgresStore {
@@ -21,10 +21,10 @@ impl PostgresStore {
         deadline: Deadline,
     ) -> Result<Snapshot, StoreError> {
         let row = self.0.loading.call(id, deadline).await?;
-        Ok(match row {
-            Some(row) => self.settled(id, row::stored(&row)?, deadline).await?,
-            None => Snapshot::new(self.clock().estimate()),
-        })
+        match row {
+            Some(row) => self.recheck_expiry(id, row::stored(&row)?, deadline).await,
+            None => Ok(Snapshot::new(self.clock().estimate())),
+        }
     }
 
     /// Reads the fence and the live sessions of a subject, without the application's entries.
@@ -43,14 +43,14 @@ impl PostgresStore {
             // Each row has the time, the mark and the fence as well. If there are no sessions, one
             // has only these.
             found.now = row::now(&row)?;
-            found.mark = row::get(&row, row::MORE)?;
-            found.fence = Some(row::fence(&row, row::MORE + 1)?);
+            found.mark = row::get(&row, at::MARK)?;
+            found.fence = Some(row::fence(&row, at::FENCE)?);
             let Some(id) = row::session_id(&row)? else {
                 break;
             };
 
             let session = match row::summary(&row) {
-                Ok(Some(stored)) => self.settled(id, stored, deadline).await,
+                Ok(Some(stored)) => self.recheck_expiry(id, stored, deadline).await,
                 // A list reads only the start of the entries, which was too little this time.
                 Ok(None) => self.session(id, deadline).await,
                 Err(error) => Err(error),
@@ -82,7 +82,7 @@ impl PostgresStore {
 
     /// Reads a session again, under its lock, if it has only just expired: a touch that began in
     /// time may be about to commit.
-    async fn settled(
+    async fn recheck_expiry(
         &self,
         id: SessionId,
         stored: Stored,
@@ -96,15 +96,16 @@ impl PostgresStore {
         };
 
         match &stored.state {
-            State::Begun(record) if may_be_touched(record) => {
-                Ok(self.held(id, deadline).await?.unwrap_or(stored).into())
+            State::LiveOrExpired(record) if may_be_touched(record) => {
+                let locked = self.read_locked(id, deadline).await?;
+                Ok(locked.unwrap_or(stored).into())
             }
-            State::Begun(_) | State::Ended(_) => Ok(stored.into()),
+            State::LiveOrExpired(_) | State::Ended(_) => Ok(stored.into()),
         }
     }
 
     /// Reads a session that has not ended, once no other transaction is changing it.
-    pub(crate) async fn held(
+    pub(crate) async fn read_locked(
         &self,
         id: SessionId,
         deadline: Deadline,

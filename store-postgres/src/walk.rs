@@ -4,7 +4,7 @@ use session_core::store::StoreError;
 use session_core::store::bulk::{Page, Walk};
 use session_core::store::pool::Purpose;
 
-use crate::abilities::begun;
+use crate::abilities::live_or_expired;
 use crate::sql::row;
 use crate::store::PostgresStore;
 
@@ -57,7 +57,7 @@ impl PostgresStore {
         let mut page = Vec::new();
         for row in &rows {
             let now = row::now(row)?;
-            let session = begun(row)?;
+            let session = live_or_expired(row)?;
             page.extend(session.filter(|(_, record)| record.is_live(now) && walk.includes(record)));
         }
 
@@ -66,8 +66,8 @@ impl PostgresStore {
         };
         // Both statements end with the columns of the cursor: the id, then the subject or NULL.
         let next = Cursor {
-            subject: row::get(last, row::MORE)?,
-            id: row::get(last, row::MORE - 1)?,
+            subject: row::get(last, row::at::CURSOR_SUBJECT)?,
+            id: row::get(last, row::at::ID)?,
         };
         Ok((page, Some(next)))
     }

@@ -14,7 +14,7 @@ use session_core::store::record::skip_corrupt;
 use session_core::store::rules::View as _;
 use session_core::store::snapshot::Scope;
 use session_core::store::wait::Deadline;
-use session_core::store::{LoadOutcome, SessionId, StoreError, Subject};
+use session_core::store::{Ended, LoadOutcome, SessionId, StoreError, Subject};
 
 use crate::redis::error::unavailable;
 use crate::redis::protocol::command::{Command, DELETE};
@@ -123,7 +123,7 @@ impl Shared {
         let loaded = self.load(id, deadline).await.map(Some);
         match (skip_corrupt(id, loaded)?, subject) {
             (Some((_, LoadOutcome::Live(record))), _) => Ok(vec![(id, record)]),
-            (Some((_, LoadOutcome::Ended(ended))), Some(subject)) if !ended.secrets.is_empty() => {
+            (Some((_, LoadOutcome::Ended(ended))), Some(subject)) if was_replaced(&ended) => {
                 self.load_sessions_of(&subject, deadline).await
             }
             _ => Ok(Vec::new()),
@@ -220,6 +220,12 @@ impl Shared {
         });
         Ok(join_all(missed).await.into_iter().flatten().collect())
     }
+}
+
+/// Returns whether a sign-in has replaced the session: only then does its tombstone
+/// [keep its secrets](session_core::store::Remember::Secrets).
+fn was_replaced(ended: &Ended) -> bool {
+    !ended.secrets.is_empty()
 }
 
 /// Returns whether an error was sent by the server. Each proxy words its refusal differently.

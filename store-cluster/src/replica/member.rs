@@ -1,8 +1,14 @@
 //! The knowledge of a replica about its peers.
 //!
 //! `Reports` and `Stability` work out which changes have reached every node, so that their
-//! tombstones can be removed: see `Replica::update_stability`. Their `u64` times are in the unit of
-//! `Stamp::time`.
+//! tombstones can be removed: see `Replica::update_stability`. That takes two steps:
+//!
+//! | a time is | once | kept in |
+//! |---|---|---|
+//! | *delivered* | every node has the operations that one origin stamped up to it | [`Reports`] |
+//! | *settled* | it has been delivered for all origins for so long that no older frame is in flight | [`Stability`] |
+//!
+//! These `u64` times are in the unit of `Stamp::time`.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -62,13 +68,20 @@ impl Member {
     }
 }
 
-/// The progress reports of one origin: pairs of an operation number and a time. All later
-/// operations of the origin are stamped later than that time.
+/// The progress reports of one origin, which translate the numbers of its operations into times.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
-    waiting: VecDeque<(u64, u64)>,
+    /// The reports whose operations some node still lacks, the oldest first.
+    waiting: VecDeque<Report>,
     /// Every node has all operations that the origin stamped up to this time.
-    pub(crate) stable: u64,
+    pub(crate) delivered: u64,
+}
+
+/// An origin's promise that all its operations after number `seq` are stamped later than `time`.
+#[derive(Debug)]
+struct Report {
+    seq: u64,
+    time: u64,
 }
 
 /// The maximum number of waiting reports. Beyond it, a new report replaces the last one.
@@ -77,14 +90,14 @@ const WAITING: usize = 64;
 impl Reports {
     pub(crate) fn add(&mut self, seq: u64, time: u64) {
         let is_full = self.waiting.len() >= WAITING;
-        self.waiting.pop_back_if(|last| last.0 == seq || is_full);
-        self.waiting.push_back((seq, time));
+        self.waiting.pop_back_if(|last| last.seq == seq || is_full);
+        self.waiting.push_back(Report { seq, time });
     }
 
     /// Notes that every node has the origin's operations up to `seq`.
-    pub(crate) fn settle(&mut self, seq: u64) {
-        while let Some((_, time)) = self.waiting.pop_front_if(|(waiting, _)| *waiting <= seq) {
-            self.stable = self.stable.max(time);
+    pub(crate) fn note_delivered(&mut self, seq: u64) {
+        while let Some(report) = self.waiting.pop_front_if(|report| report.seq <= seq) {
+            self.delivered = self.delivered.max(report.time);
         }
     }
 }
@@ -93,22 +106,32 @@ impl Reports {
 /// were in flight at the last acknowledgement have arrived or are lost.
 #[derive(Debug, Default)]
 pub(crate) struct Stability {
-    waiting: VecDeque<(Duration, u64)>,
+    /// The deliveries whose delay has not passed, the oldest first.
+    waiting: VecDeque<Delivery>,
     pub(crate) settled: u64,
+}
+
+/// Every node has had all operations stamped up to `time` since this node's uptime was `since`.
+#[derive(Debug)]
+struct Delivery {
+    since: Duration,
+    time: u64,
 }
 
 impl Stability {
     /// Notes at `uptime` that every node has all operations stamped up to `time`. `settled` follows
     /// at the first call after `delay` has passed.
     pub(crate) fn reach(&mut self, uptime: Duration, time: u64, delay: Duration) {
-        if self.waiting.back().is_none_or(|(_, last)| *last < time) {
-            self.waiting.push_back((uptime, time));
+        if self.waiting.back().is_none_or(|last| last.time < time) {
+            self.waiting.push_back(Delivery {
+                since: uptime,
+                time,
+            });
         }
-        while let Some((_, time)) = self
-            .waiting
-            .pop_front_if(|(since, _)| *since + delay <= uptime)
-        {
-            self.settled = self.settled.max(time);
+
+        let is_settled = |delivery: &mut Delivery| delivery.since + delay <= uptime;
+        while let Some(delivery) = self.waiting.pop_front_if(is_settled) {
+            self.settled = self.settled.max(delivery.time);
         }
     }
 }

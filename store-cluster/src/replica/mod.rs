@@ -325,17 +325,17 @@ impl Replica {
         // Operations have numbers, but tombstones have times. Each origin's reports translate the
         // one into the other.
         let floor_of = |origin: &Incarnation| floors.get(origin).copied().unwrap_or_default();
-        self.own_reports.settle(floor_of(&me));
-        let mut stable = self.own_reports.stable;
+        self.own_reports.note_delivered(floor_of(&me));
+        let mut delivered = self.own_reports.delivered;
         for (peer, member) in &mut self.members {
-            member.reports.settle(floor_of(peer));
-            stable = stable.min(member.reports.stable);
+            member.reports.note_delivered(floor_of(peer));
+            delivered = delivered.min(member.reports.delivered);
         }
 
         // A node that is still fetching may yet receive something older.
         if is_spread && self.is_ready {
             let delay = self.options.settle;
-            self.stability.reach(now.uptime, stable, delay);
+            self.stability.reach(now.uptime, delivered, delay);
         }
     }
 

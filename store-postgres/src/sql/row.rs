@@ -14,7 +14,7 @@ use sqlx::postgres::PgRow;
 use crate::error::{NAME, unapplied};
 
 /// The positions of columns in the rows that statements return.
-mod at {
+pub(crate) mod at {
     pub(super) const CREATED: usize = 0;
     pub(super) const LAST_SEEN: usize = 1;
     pub(super) const DEADLINE: usize = 2;
@@ -29,11 +29,21 @@ mod at {
     pub(super) const SUBJECT: usize = 11;
     pub(super) const ENTRIES: usize = 12;
     pub(super) const NOW: usize = 13;
-    pub(super) const ID: usize = 14;
-}
+    pub(crate) const ID: usize = 14;
 
-/// The position of the first column after those of a session.
-pub(crate) const MORE: usize = 15;
+    // Some statements add columns after those of a session.
+
+    /// In `load`: the server's role, which takes this column and those after it.
+    pub(crate) const ROLE: usize = 15;
+    /// In `sessions_of`: the mark of the subject's sessions.
+    pub(crate) const MARK: usize = 15;
+    /// In `sessions_of`: the subject's fence.
+    pub(crate) const FENCE: usize = 16;
+    /// In `walk` and `walk_subjects`: the subject of the cursor, or NULL.
+    pub(crate) const CURSOR_SUBJECT: usize = 15;
+    /// In `purge`: the number of checked rows.
+    pub(crate) const CHECKED: usize = 15;
+}
 
 /// The error for a row that holds no valid record.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -50,8 +60,7 @@ pub(crate) struct Stored {
 /// The state of a session in a row.
 #[derive(Debug)]
 pub(crate) enum State {
-    /// Live, or expired.
-    Begun(Record),
+    LiveOrExpired(Record),
     Ended(Ended),
 }
 
@@ -59,9 +68,9 @@ pub(crate) enum State {
 impl From<Stored> for Snapshot {
     fn from(Stored { state, now }: Stored) -> Self {
         Self::new(now).with_session(Ok(match state {
-            State::Begun(record) if record.is_live(now) => LoadOutcome::Live(record),
+            State::LiveOrExpired(record) if record.is_live(now) => LoadOutcome::Live(record),
             State::Ended(ended) if now < ended.at + REMEMBERED => LoadOutcome::Ended(ended),
-            State::Begun(_) | State::Ended(_) => LoadOutcome::Absent,
+            State::LiveOrExpired(_) | State::Ended(_) => LoadOutcome::Absent,
         }))
     }
 }
@@ -73,7 +82,7 @@ pub(crate) fn stored(row: &PgRow) -> Result<Stored, StoreError> {
             at: instant(at),
             secrets: slots(row)?.into_iter().map(|slot| slot.hash).collect(),
         }),
-        None => State::Begun(
+        None => State::LiveOrExpired(
             Record::from_parts(&header(row)?, get(row, at::ENTRIES)?)
                 .map_err(|reason| StoreError::corrupt(NAME, reason))?,
         ),
@@ -87,7 +96,7 @@ pub(crate) fn stored(row: &PgRow) -> Result<Stored, StoreError> {
 pub(crate) fn summary(row: &PgRow) -> Result<Option<Stored>, StoreError> {
     let summary = Record::summary_of_parts(&header(row)?, get(row, at::ENTRIES)?)
         .map_err(|reason| StoreError::corrupt(NAME, reason))?;
-    let state = summary.map(State::Begun);
+    let state = summary.map(State::LiveOrExpired);
     let now = now(row)?;
     Ok(state.map(|state| Stored { state, now }))
 }

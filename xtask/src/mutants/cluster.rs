@@ -71,7 +71,7 @@ pub(super) const OF_REPLICAS: [Mutation; 20] = [
                   if BROKEN { for (other, member) in &mut self.members { if *other != peer { \
                   for (origin, seq) in &known { \
                   let entry = member.acked.entry(*origin).or_default(); *entry = (*entry).max(*seq); } \
-                  member.reports.stable = member.reports.stable.max(time); } } }",
+                  member.reports.delivered = member.reports.delivered.max(time); } } }",
     },
     Mutation {
         wrong: "a node that restarts keeps its incarnation",
