@@ -1,3 +1,7 @@
+//! Signing out, on this device or from another, and what a browser can do afterwards.
+//!
+//! `SECURITY` and a number name the statement of `docs/security-reference.md` that a test checks.
+
 use std::time::Duration;
 
 use session_core::adapter::{CookieAction, HandlerOutcome};
@@ -26,6 +30,7 @@ async fn devices_lists_the_subjects_sessions_and_marks_the_current_one() {
         [true, false]
     );
     assert_eq!(devices[1].labels["browser"], "Firefox");
+
     let id = Jar(Some(devices[1].id.to_string()));
     assert_eq!(world.verdict(&id).await, Verdict::Unknown);
 }
@@ -34,6 +39,7 @@ async fn devices_lists_the_subjects_sessions_and_marks_the_current_one() {
 async fn a_session_and_the_one_that_it_replaces_are_one_device() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
+
     let session = world.sign_in(&mut jar, "alice").await;
     assert_eq!(session.devices().await.unwrap().len(), 1);
 }
@@ -41,33 +47,37 @@ async fn a_session_and_the_one_that_it_replaces_are_one_device() {
 #[tokio::test]
 async fn one_device_signs_out_another_but_never_anothers() {
     let world = World::new();
-    let (mut a, mut b, mut bobs) = <(Jar, Jar, Jar)>::default();
-    world.sign_in(&mut a, "alice").await;
-    let other = world.id(&a).await;
-    world.sign_in(&mut b, "alice").await;
+    let (mut phone, mut laptop, mut bobs) = <(Jar, Jar, Jar)>::default();
+    world.sign_in(&mut phone, "alice").await;
+    let phone_id = world.id(&phone).await;
+    world.sign_in(&mut laptop, "alice").await;
     world.sign_in(&mut bobs, "bob").await;
-    let bob = world.id(&bobs).await;
-    let session = world.request(&b);
-    assert!(session.sign_out_device(other).await.unwrap());
-    assert!(!session.sign_out_device(other).await.unwrap());
-    assert!(!session.sign_out_device(bob).await.unwrap());
-    assert_eq!(world.who(&mut a).await, None);
-    assert_eq!(world.who(&mut b).await.as_deref(), Some("alice"));
+    let bobs_id = world.id(&bobs).await;
+
+    let session = world.request(&laptop);
+    assert!(session.sign_out_device(phone_id).await.unwrap());
+    assert!(!session.sign_out_device(phone_id).await.unwrap());
+    assert!(!session.sign_out_device(bobs_id).await.unwrap());
+
+    assert_eq!(world.who(&mut phone).await, None);
+    assert_eq!(world.who(&mut laptop).await.as_deref(), Some("alice"));
     assert_eq!(world.who(&mut bobs).await.as_deref(), Some("bob"));
 }
 
 #[tokio::test]
 async fn signing_out_everywhere_ends_all_and_removes_the_cookie() {
     let world = World::new();
-    let (mut a, mut b) = <(Jar, Jar)>::default();
-    world.sign_in(&mut a, "alice").await;
-    world.sign_in(&mut b, "alice").await;
-    let session = world.request(&b);
+    let (mut phone, mut laptop) = <(Jar, Jar)>::default();
+    world.sign_in(&mut phone, "alice").await;
+    world.sign_in(&mut laptop, "alice").await;
+
+    let session = world.request(&laptop);
     assert_eq!(session.sign_out_everywhere().await.unwrap(), 2);
     let commit = session.commit(HandlerOutcome::Answered).await;
+
     assert!(matches!(commit.cookie, CookieAction::Remove));
-    assert_eq!(world.who(&mut a).await, None);
-    assert_eq!(world.who(&mut b).await, None);
+    assert_eq!(world.who(&mut phone).await, None);
+    assert_eq!(world.who(&mut laptop).await, None);
 }
 
 /// The response to a sign-out is lost: the cookie stays in the jar, opens nothing, and is not
@@ -77,6 +87,7 @@ async fn a_lost_response_to_a_sign_out_leaves_no_stuck_cookie() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
+
     world.sign_out(&mut jar.clone()).await;
     assert_eq!(world.who(&mut jar).await, None);
     world.sign_in(&mut jar, "alice").await;
@@ -103,6 +114,7 @@ async fn signing_out_leaves_no_predecessor_signed_in() {
     let mut jar = world.signed_in("alice").await;
     let mut before = jar.clone();
     world.sign_in(&mut jar, "alice").await;
+
     world.sign_out(&mut jar.clone()).await;
     assert_eq!(world.who(&mut before).await, None);
 }
@@ -112,6 +124,7 @@ async fn destroying_without_a_session_does_nothing() {
     let world = World::new();
     let session = world.request(&Jar::default());
     session.insert("n", &1).await.unwrap();
+
     session.destroy().await.unwrap();
     let commit = session.commit(HandlerOutcome::Answered).await;
     assert!(matches!(commit.cookie, CookieAction::Keep));
@@ -122,10 +135,12 @@ async fn ended_resolves_when_the_session_is_ended_elsewhere() {
     let world = World::new();
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
+
     let socket = world.request(&jar);
     let ended = tokio::spawn(async move { socket.ended().await });
     tokio::task::yield_now().await;
     assert!(!ended.is_finished());
+
     world.sessions.sign_out("alice").await.unwrap();
     tokio::time::timeout(Duration::from_secs(10), ended)
         .await
@@ -138,6 +153,7 @@ async fn expired_sessions_are_removed_in_the_background_even_if_notices_cannot_b
     let world = World::with(|builder| builder.upkeep(Some(Duration::from_millis(1))));
     world.store.fail_all(&[Verb::SessionsOf], Fault::Refused);
     world.visitor_with("n", 1).await;
+
     world.pass(3600);
     let removed = async {
         while world.store.inner.usage().sessions > 0 {
@@ -152,14 +168,16 @@ async fn expired_sessions_are_removed_in_the_background_even_if_notices_cannot_b
 #[tokio::test]
 async fn signing_out_the_others_works_after_the_commit_too() {
     let world = World::new();
-    let (mut a, mut b) = <(Jar, Jar)>::default();
-    world.sign_in(&mut a, "alice").await;
-    world.sign_in(&mut b, "alice").await;
-    let session = world.request(&b);
+    let (mut phone, mut laptop) = <(Jar, Jar)>::default();
+    world.sign_in(&mut phone, "alice").await;
+    world.sign_in(&mut laptop, "alice").await;
+
+    let session = world.request(&laptop);
     session.commit(HandlerOutcome::Answered).await;
     assert_eq!(session.sign_out_others().await.unwrap(), 1);
-    assert_eq!(world.who(&mut a).await, None);
-    assert_eq!(world.who(&mut b).await.as_deref(), Some("alice"));
+
+    assert_eq!(world.who(&mut phone).await, None);
+    assert_eq!(world.who(&mut laptop).await.as_deref(), Some("alice"));
 }
 
 /// A remembered session, signed in again without "remember", at once again with it: the first must
@@ -170,6 +188,7 @@ async fn a_replaced_session_does_not_live_on_behind_one_that_expired() {
     let month = Timeouts::new(Duration::from_secs(30 * 24 * 3_600)).without_idle();
     let mut jar = Jar::default();
     let mut first = Jar::default();
+
     for (step, timeouts) in [(0, month), (1, Timeouts::default()), (2, month)] {
         let sign_in = world.sign_in_as("alice").await.timeouts(timeouts);
         world.submit(&mut jar, sign_in).await;
@@ -178,19 +197,21 @@ async fn a_replaced_session_does_not_live_on_behind_one_that_expired() {
             first = jar.clone();
         }
     }
+
     world.pass(24 * 3_600);
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
     assert_eq!(world.who(&mut first).await, None);
 }
 
-/// F1: who was signed out from another device, by a limit or everywhere sees no refusal.
+/// A user who was signed out from another device, by a limit or everywhere sees no refusal.
 #[tokio::test]
 async fn a_user_who_was_signed_out_remotely_gets_a_new_session_on_a_write() {
-    let world = World::with(|it| it.limit(at_most(1, LimitPolicy::EndOldest)));
+    let world = World::with(|builder| builder.limit(at_most(1, LimitPolicy::EndOldest)));
     let mut by_limit = world.signed_in("alice").await;
     let other = world.signed_in("alice").await;
     let mut by_everywhere = other.clone();
     world.request(&other).sign_out_everywhere().await.unwrap();
+
     for jar in [&mut by_limit, &mut by_everywhere] {
         let session = world.request(jar);
         session.csrf_token().await.unwrap();
@@ -200,7 +221,7 @@ async fn a_user_who_was_signed_out_remotely_gets_a_new_session_on_a_write() {
     }
 }
 
-/// F7: the page after a sign-out can say so, and keep what belongs to the browser.
+/// The page after a sign-out can say so, and keep what belongs to the browser.
 #[tokio::test]
 async fn a_write_after_a_sign_out_begins_a_new_session_and_named_entries_can_stay() {
     let world = World::new();
@@ -208,11 +229,13 @@ async fn a_write_after_a_sign_out_begins_a_new_session_and_named_entries_can_sta
     world.write(&mut jar, "cart", 1).await;
     world.write(&mut jar, "mail", 2).await;
     let before = jar.clone();
+
     let session = world.request(&jar);
     let keep = Keep::Keys(vec!["cart".to_owned()]);
     session.destroy_keeping(keep).await.unwrap();
     session.insert("flash", &3).await.unwrap();
     world.answer(&session, &mut jar).await;
+
     assert_eq!(world.who(&mut jar).await, None);
     assert_eq!(world.read(&mut jar, "cart").await, Some(1));
     assert_eq!(world.read(&mut jar, "mail").await, None);
@@ -227,10 +250,12 @@ async fn what_a_sign_out_keeps_outlives_a_handler_that_fails() {
     let world = World::new();
     let mut jar = world.signed_in("alice").await;
     world.write(&mut jar, "cart", 1).await;
+
     let session = world.request(&jar);
     session.destroy_keeping(Keep::All).await.unwrap();
     let commit = session.commit(HandlerOutcome::Failed).await;
     jar.take(&commit, &world.sessions);
+
     assert_eq!(world.read(&mut jar, "cart").await, Some(1));
 }
 
@@ -241,11 +266,13 @@ async fn a_remote_sign_out_after_a_lost_response_leads_to_a_new_session() {
     let world = World::new();
     let jar = world.signed_in("alice").await;
     let other = world.signed_in("alice").await;
+
     let lost = world.request(&jar);
     world.sign_in_on(&lost, "alice").await;
     let id = lost.id().await.unwrap().unwrap();
     lost.commit(HandlerOutcome::Answered).await;
     assert!(world.request(&other).sign_out_device(id).await.unwrap());
+
     let session = world.request(&jar);
     let written = session.insert("n", &1).await;
     assert!(written.is_ok(), "{written:?}");
@@ -256,9 +283,11 @@ async fn a_remote_sign_out_after_a_lost_response_leads_to_a_new_session() {
 async fn a_sign_out_without_a_cookie_keeps_what_it_was_told_to_keep() {
     let world = World::new();
     let mut jar = Jar::default();
+
     let session = world.request(&jar);
     session.insert("language", &1).await.unwrap();
     session.destroy_keeping(Keep::All).await.unwrap();
     world.answer(&session, &mut jar).await;
+
     assert_eq!(world.read(&mut jar, "language").await, Some(1));
 }

@@ -194,7 +194,7 @@ async fn a_value_over_the_bound_is_refused_before_it_is_stored() {
     assert!(!session.is_modified());
 }
 
-/// F1: a page that is merely looked at is not refused for want of a newer cookie, and sets none.
+/// A page that is merely looked at is not refused for want of a newer cookie, and sets none.
 #[tokio::test]
 async fn a_page_view_with_a_replaced_cookie_is_served() {
     let world = World::new();
@@ -216,7 +216,7 @@ async fn a_page_view_with_a_replaced_cookie_is_served() {
     }
 }
 
-/// F4: a cookie lasts as long as its session, however far the application's clock is from the
+/// A cookie lasts as long as its session, however far the application's clock is from the
 /// store's.
 #[tokio::test]
 async fn the_age_of_a_cookie_is_made_of_one_clock() {

@@ -1,8 +1,10 @@
 //! The thief, who has a copy of every credential that was ever issued, even in a lost response.
+//!
+//! A `number` is a credential's place in the model, and `nth` picks one of those that suit a move.
 
 use std::time::Duration;
 
-use session_core::{SessionError, SessionHandle};
+use session_core::{SessionError, SessionHandle, Subject};
 
 use super::pages::no_op;
 use super::request::Route;
@@ -15,7 +17,7 @@ use crate::world::Row;
 impl Player<'_> {
     pub(super) async fn steal(&mut self, nth: usize) -> Checked {
         match pick(&self.stolen(), nth) {
-            Some(c) => self.try_stolen(c).await,
+            Some(number) => self.try_stolen(number).await,
             None => Ok(()),
         }
     }
@@ -31,14 +33,16 @@ impl Player<'_> {
 
     pub(super) async fn steal_for_step_up(&mut self, nth: usize) -> Checked {
         let mut working = self.stolen();
-        working.retain(|c| {
-            let form = self.model.credentials[*c].form;
-            matches!(form, Form::Cookie | Form::AccessToken) && self.model.works(*c) != Truth::No
+        working.retain(|number| {
+            let form = self.model.credentials[*number].form;
+            matches!(form, Form::Cookie | Form::AccessToken)
+                && self.model.works(*number) != Truth::No
         });
-        let Some(c) = pick(&working, nth) else {
+        let Some(number) = pick(&working, nth) else {
             return Ok(());
         };
-        self.reset_client(Device::Thief, Some(c));
+
+        self.reset_client(Device::Thief, Some(number));
         self.prove(Device::Thief, Route::StepUp).await
     }
 
@@ -49,40 +53,32 @@ impl Player<'_> {
             kept.into_iter()
                 .chain(client.pending.as_ref().map(|pending| pending.session))
         });
-        let Some(s) = pick(&Vec::from_iter(waiting), nth) else {
+        let Some(target) = pick(&Vec::from_iter(waiting), nth) else {
             return Ok(());
         };
         narrate!(
             self,
             "a thief tries to finish the sign-in in session {}",
-            s + 1
+            target + 1
         );
-        for c in self.stolen() {
-            let Credential { form, session, .. } = self.model.credentials[c];
-            let is_old = form == Form::Cookie && self.model.is_stored(c) == Truth::No;
-            if session != s || !is_old && form != Form::AccessToken {
+
+        for number in self.stolen() {
+            let Credential { form, session, .. } = self.model.credentials[number];
+            let is_old_cookie = form == Form::Cookie && self.model.is_stored(number) == Truth::No;
+            let must_not_see_it = is_old_cookie || form == Form::AccessToken;
+            if session != target || !must_not_see_it {
                 continue;
             }
-            self.reset_client(Device::Thief, Some(c));
-            let handler = async |session: SessionHandle, _| {
-                if let Some(pending) = session.pending_sign_in().await? {
-                    let finish = async {
-                        let tried = session.try_second_factor::<Row>().await?;
-                        tried.finish("otp").await
-                    };
-                    let verb = finish.await.map_or("sees", |_| "finishes");
-                    return Ok(Some((verb, pending.subject)));
-                }
-                // A client with tokens may keep a ticket for its own user.
-                let (ticket, own) = (session.kept_ticket().await?, session.subject().await?);
-                let ticket =
-                    ticket.filter(|ticket| Some(ticket.subject().as_str()) != own.as_deref());
-                Ok::<_, SessionError>(ticket.map(|ticket| ("sees", ticket.subject().clone())))
-            };
+
+            self.reset_client(Device::Thief, Some(number));
+            let handler = async |session: SessionHandle, _| try_pending_sign_in(session).await;
             let exchange = self.send(Device::Thief, Route::Post, handler).await;
+
             if let Some(Some((verb, user))) = &exchange.value {
-                let is_own = self.model.sessions[s].user.map(User::name) == Some(user.as_str());
-                let (form, whose) = (form.name(), if is_own { "its" } else { "another" });
+                let owner = self.model.sessions[target].user.map(User::name);
+                let is_own = owner == Some(user.as_str());
+                let whose = if is_own { "its" } else { "another" };
+                let form = form.name();
                 ensure!(false, "{form} {verb} {whose} user's pending sign-in");
             }
             self.receive(exchange)?;
@@ -90,55 +86,66 @@ impl Player<'_> {
         Ok(())
     }
 
+    /// Gives the intruder a credential that may still work.
     pub(super) fn copy(&mut self, nth: usize) -> Checked {
-        let (model, mut working) = (&self.model, self.stolen());
+        let model = &self.model;
+        let mut working = self.stolen();
         // Anybody can open a link, and the intruder's moves are requests, which take no string.
-        working.retain(|c| !matches!(model.credentials[*c].form, Form::Link | Form::String));
-        working.retain(|c| model.works(*c) != Truth::No);
-        let Some(c) = pick(&working, nth) else {
+        let suits_intruder = |form| !matches!(form, Form::Link | Form::String);
+        working.retain(|number| suits_intruder(model.credentials[*number].form));
+        working.retain(|number| model.works(*number) != Truth::No);
+        let Some(number) = pick(&working, nth) else {
             return Ok(());
         };
-        let Credential { form, session, .. } = model.credentials[c];
-        self.reset_client(Device::Intruder, Some(c));
+
+        let Credential { form, session, .. } = model.credentials[number];
+        self.reset_client(Device::Intruder, Some(number));
         if form == Form::RefreshToken {
             let client = self.client(Device::Intruder);
             // With the access token of the same response.
-            (client.credential, client.refresh_token) = (Some(c - 1), Some(c));
+            client.credential = Some(number - 1);
+            client.refresh_token = Some(number);
         }
-        let (form, session) = (form.name(), session + 1);
+
+        let form = form.name();
+        let session = session + 1;
         narrate!(
             self,
-            "an intruder copies {form} (no. {c}) of session {session}"
+            "an intruder copies {form} (no. {number}) of session {session}"
         );
         Ok(())
     }
 
+    /// Waits for a `moment` near the end of a working credential, and tries it then.
     async fn steal_at(&mut self, nth: usize, moment: impl Fn(End) -> Duration) -> Checked {
         let mut working = self.stolen();
-        working.retain(|c| self.model.works(*c) == Truth::Yes);
-        let Some(c) = pick(&working, nth) else {
+        working.retain(|number| self.model.works(*number) == Truth::Yes);
+        let Some(number) = pick(&working, nth) else {
             return Ok(());
         };
-        let moment = moment(self.model.last_moment(c));
+
+        let moment = moment(self.model.last_moment(number));
         self.wait(moment.saturating_sub(self.model.now.latest))
             .await?;
-        self.try_stolen(c).await
+        self.try_stolen(number).await
     }
 
     /// Tries each credential on each server, once, as soon as it must be refused there: later, a
     /// timeout would hide that it was not.
     pub(super) async fn try_what_has_ended(&mut self) -> Checked {
         for machine in 0..self.servers.len() {
-            for c in self.stolen() {
+            for number in self.stolen() {
                 self.begin_step(machine);
-                let (model, stolen) = (&self.model, &self.model.credentials[c]);
+                let model = &self.model;
+                let stolen = &model.credentials[number];
+
                 // A used refresh token would end its session.
                 let is_harmless = stolen.form != Form::RefreshToken
                     || model.is_live(stolen.session) == Truth::No
                     || stolen.revoked.is_ahead(model.now) == Truth::No;
-                let has_ended = model.works(c) == Truth::No;
-                if has_ended && is_harmless && self.tried.insert((c, machine)) {
-                    self.check_quietly(machine, async |it| it.try_stolen(c).await)
+                let has_ended = model.works(number) == Truth::No;
+                if has_ended && is_harmless && self.tried.insert((number, machine)) {
+                    self.check_quietly(machine, async |player| player.try_stolen(number).await)
                         .await?;
                 }
             }
@@ -148,7 +155,7 @@ impl Player<'_> {
 
     /// Compares all signed-in sessions with the model, without using any.
     pub(super) async fn audit(&mut self, server: usize) -> Checked {
-        self.check_quietly(server, async |it| it.list(Via::Socket).await)
+        self.check_quietly(server, async |player| player.list(Via::Socket).await)
             .await
     }
 
@@ -158,21 +165,24 @@ impl Player<'_> {
         let is_spent = |form| matches!(form, Form::Link | Form::RefreshToken);
         let stolen = self.stolen().into_iter();
         let (spent, reusable): (Vec<_>, Vec<_>) =
-            stolen.partition(|c| is_spent(self.model.credentials[*c].form));
-        for c in reusable {
+            stolen.partition(|number| is_spent(self.model.credentials[*number].form));
+
+        for number in reusable {
             for server in 0..self.servers.len() {
-                self.check_quietly(server, async |it| it.try_stolen(c).await)
+                self.check_quietly(server, async |player| player.try_stolen(number).await)
                     .await?;
             }
         }
-        for (server, c) in spent.into_iter().rev().enumerate() {
+
+        for (server, number) in spent.into_iter().rev().enumerate() {
             self.begin_step(server);
-            self.try_stolen(c).await?;
+            self.try_stolen(number).await?;
             self.finish_step().await?;
         }
+
         self.audit(0).await?;
         if !self.streams.is_empty() {
-            self.check_quietly(0, async |it| it.wait(MINUTE).await)
+            self.check_quietly(0, async |player| player.wait(MINUTE).await)
                 .await?;
         }
         Ok(())
@@ -193,28 +203,54 @@ impl Player<'_> {
 
     fn stolen(&self) -> Vec<CredentialNo> {
         let all = &self.model.credentials;
-        let can_be_copied = |c: &CredentialNo| all[*c].form != Form::Stream;
+        let can_be_copied = |number: &CredentialNo| all[*number].form != Form::Stream;
         (0..all.len()).filter(can_be_copied).collect()
     }
 
-    pub(super) async fn try_stolen(&mut self, c: CredentialNo) -> Checked {
-        let credential = &self.model.credentials[c];
-        let (form, session) = (credential.form, credential.session + 1);
+    pub(super) async fn try_stolen(&mut self, number: CredentialNo) -> Checked {
+        let credential = &self.model.credentials[number];
+        let form = credential.form;
+        let session = credential.session + 1;
         let name = form.name();
-        narrate!(self, "a thief tries {name} (no. {c}) of session {session}");
+        narrate!(
+            self,
+            "a thief tries {name} (no. {number}) of session {session}"
+        );
+
         self.reset_client(Device::Thief, None);
         match form {
-            Form::Link => self.open_link(Device::Thief, c).await,
-            Form::String => self.try_string(c).await,
+            Form::Link => self.open_link(Device::Thief, number).await,
+            Form::String => self.try_string(number).await,
             Form::RefreshToken => {
-                let response = self.run(self.post_refresh(c)).await?;
-                self.refreshed(Device::Thief, c, &response).map(drop)
+                let response = self.run(self.post_refresh(number)).await?;
+                self.refreshed(Device::Thief, number, &response).map(drop)
             }
             Form::Cookie | Form::AccessToken | Form::Stream => {
-                self.client(Device::Thief).credential = Some(c);
+                self.client(Device::Thief).credential = Some(number);
                 let reply = self.request(Device::Thief, Route::Get, no_op).await?;
                 self.expect_page("a page", &reply).map(drop)
             }
         }
     }
+}
+
+/// Tries to finish the sign-in that is pending in a session. Returns how far the thief got, and
+/// whose sign-in it is; `None` if the thief sees none.
+async fn try_pending_sign_in(
+    session: SessionHandle,
+) -> Result<Option<(&'static str, Subject)>, SessionError> {
+    if let Some(pending) = session.pending_sign_in().await? {
+        let finish = async {
+            let tried = session.try_second_factor::<Row>().await?;
+            tried.finish("otp").await
+        };
+        let verb = finish.await.map_or("sees", |_| "finishes");
+        return Ok(Some((verb, pending.subject)));
+    }
+
+    // A client with tokens may keep a ticket for its own user.
+    let ticket = session.kept_ticket().await?;
+    let own = session.subject().await?;
+    let foreign = ticket.filter(|ticket| Some(ticket.subject().as_str()) != own.as_deref());
+    Ok(foreign.map(|ticket| ("sees", ticket.subject().clone())))
 }
