@@ -4,7 +4,7 @@
 
 use crate::limits::Bounds;
 use crate::store::contract::change::Change;
-use crate::store::contract::record::{Header, NewRecord, Record, Refusal, Slot};
+use crate::store::record::{Header, NewRecord, Record, Refusal, Slot};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 
@@ -132,8 +132,8 @@ pub mod sign_in {
     use crate::store::client::wait::{Deadline, Turns, now};
     use crate::store::contract::error::{ErrorKind, StoreError};
     use crate::store::contract::outcome::{Remember, SignInOutcome};
-    use crate::store::contract::record::{NewRecord, Record};
     use crate::store::contract::session_store::SessionStore;
+    use crate::store::record::{NewRecord, Record};
     use crate::store::shared::commit::{self, Committed, Server};
     use crate::store::shared::rules::{self, View as _};
     use crate::store::shared::sign_in_limit::{admit, is_always_admitted};

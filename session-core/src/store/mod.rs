@@ -30,9 +30,15 @@
 //! | [`runtime`] | have tasks or sockets that their callers share |
 //! | [`wait`] | limit how long a call waits for a server, or for other callers |
 
+// The reference lists methods in this order. Blank lines keep rustfmt from sorting it.
+mod compat;
+
+// Not a re-export, or tools that compare releases would list `Record`'s methods under another path.
+#[path = "contract/record/mod.rs"]
+pub mod record;
+
 // The three folders show the design, but are not part of any public path.
 pub(crate) mod client;
-mod compat;
 mod contract;
 mod shared;
 
@@ -41,7 +47,7 @@ pub use client::{batch, login, pem, runtime, wait};
 pub use client::{listener, pool, server_url, startup};
 #[doc(hidden)]
 pub use contract::metadata;
-pub use contract::{bulk, feed, record};
+pub use contract::{bulk, feed};
 pub use shared::database;
 #[doc(hidden)]
 pub use shared::{commit, encryption, rules, snapshot};
@@ -55,9 +61,9 @@ pub use contract::facts::{ClockSource, Consistency, StoreFacts};
 pub use contract::outcome::{
     ApplyOutcome, CreateOutcome, Ended, Freshness, LoadOutcome, Remember, SignInOutcome,
 };
-pub use contract::record::{NewRecord, REMEMBERED, Record, Refusal};
 pub use contract::session_store::{SessionStore, SharedStore};
 pub use contract::status::{Figure, Status, StoreStatus};
+pub use record::{NewRecord, REMEMBERED, Record, Refusal};
 pub use shared::sign_in_limit::admit;
 pub use shared::state_machine::StateMachine;
 

@@ -12,8 +12,8 @@ use crate::store::contract::error::StoreError;
 use crate::store::contract::feed::Feed;
 #[cfg(doc)]
 use crate::store::contract::feed::FeedItem;
-use crate::store::contract::record::Record;
 use crate::store::contract::status::Status;
+use crate::store::record::Record;
 
 /// The number of sessions in one page of a scan.
 const PAGE: usize = 100;

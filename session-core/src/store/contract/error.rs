@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::id::SessionId;
 use crate::limits::TooLarge;
-use crate::store::contract::record::Record;
+use crate::store::record::Record;
 
 /// The target of log lines. Filters name it, so it does not follow the path of this file.
 const LOG_TARGET: &str = "session_core::store::error";
@@ -275,7 +275,7 @@ pub struct Corrupt(pub(in crate::store) &'static str);
 
 impl Corrupt {
     /// The record has a layout that only a newer release knows.
-    pub(super) const NEWER: Self = Self("a newer release wrote it");
+    pub(in crate::store) const NEWER: Self = Self("a newer release wrote it");
 }
 
 /// Leaves a session that cannot be read out of a list, and logs it.

@@ -11,7 +11,7 @@ use crate::store::contract::error::{ErrorKind, StoreError};
 use crate::store::contract::outcome::ApplyOutcome;
 #[cfg(doc)]
 use crate::store::contract::outcome::Freshness;
-use crate::store::contract::record::{NewRecord, Refusal};
+use crate::store::record::{NewRecord, Refusal};
 use crate::ticket::TICKET_LIFE;
 use crate::time::{Clock, SystemClock, Timestamp};
 

@@ -8,7 +8,7 @@ use tokio::sync::broadcast;
 
 use crate::id::SessionId;
 use crate::store::contract::change::Change;
-use crate::store::contract::record::Record;
+use crate::store::record::Record;
 
 /// An event of a session, or of the feed itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

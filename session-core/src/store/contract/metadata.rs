@@ -2,8 +2,9 @@
 //! or a notice.
 //!
 //! A store knows only records and their subjects. So a piece of metadata is a record with one
-//! entry, under a subject that begins with [`RESERVED_PREFIX`](super::record::RESERVED_PREFIX).
-//! Nobody has its secret, counts and lists leave it out, and it expires like any other record.
+//! entry, under a subject that begins with
+//! [`RESERVED_PREFIX`](crate::store::record::RESERVED_PREFIX). Nobody has its secret, counts and
+//! lists leave it out, and it expires like any other record.
 //!
 //! The module is for the crates of this project: a function here keeps its signature.
 
@@ -15,7 +16,7 @@ use serde::de::DeserializeOwned;
 use crate::id::SessionId;
 use crate::limits::{SignInLimit, Timeouts};
 use crate::name::{EntryName, Subject};
-use crate::store::contract::record::NewRecord;
+use crate::store::record::NewRecord;
 use crate::store::{ErrorKind, SessionStore, SignInOutcome, StoreError};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;

@@ -1,9 +1,9 @@
 //! The outcomes of a store's methods, and the choices that callers have.
 
 use crate::id::SessionId;
-use crate::store::contract::record::Record;
 #[cfg(doc)]
 use crate::store::contract::session_store::SessionStore;
+use crate::store::record::Record;
 use crate::time::Timestamp;
 use crate::token::SecretHash;
 

@@ -16,7 +16,7 @@ use crate::store::contract::facts::StoreFacts;
 use crate::store::contract::outcome::{
     ApplyOutcome, CreateOutcome, Freshness, LoadOutcome, Remember, SignInOutcome,
 };
-use crate::store::contract::record::{NewRecord, Record};
+use crate::store::record::{NewRecord, Record};
 use crate::ticket::Ticket;
 
 /// A backend that keeps sessions.

@@ -27,7 +27,7 @@ use crate::store::contract::change::Change;
 use crate::store::contract::error::{ErrorKind, StoreError};
 use crate::store::contract::facts::{ClockSource, StoreFacts};
 use crate::store::contract::outcome::{ApplyOutcome, CreateOutcome, LoadOutcome, SignInOutcome};
-use crate::store::contract::record::{NewRecord, Record};
+use crate::store::record::{NewRecord, Record};
 use crate::store::shared::rules;
 use crate::store::shared::sign_in_limit::is_always_admitted;
 use crate::store::shared::snapshot::{Scope, Snapshot};

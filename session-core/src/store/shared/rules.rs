@@ -26,7 +26,7 @@ use crate::store::contract::facts::StoreFacts;
 use crate::store::contract::outcome::{
     ApplyOutcome, CreateOutcome, LoadOutcome, Remember, SignInOutcome,
 };
-use crate::store::contract::record::{NewRecord, Record};
+use crate::store::record::{NewRecord, Record};
 use crate::store::shared::sign_in_limit::{admit, is_always_admitted};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;

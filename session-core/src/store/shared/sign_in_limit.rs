@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::id::SessionId;
 use crate::limits::{LimitPolicy, SignInLimit};
 use crate::store::contract::outcome::SignInOutcome;
-use crate::store::contract::record::{Record, UNPRESENTED_GRACE};
+use crate::store::record::{Record, UNPRESENTED_GRACE};
 use crate::ticket::Ticket;
 use crate::time::Timestamp;
 

@@ -11,7 +11,7 @@ use crate::store::contract::change::Change;
 use crate::store::contract::error::{StoreError, skip_corrupt};
 use crate::store::contract::feed::is_news;
 use crate::store::contract::outcome::{Ended, LoadOutcome, Remember};
-use crate::store::contract::record::Record;
+use crate::store::record::Record;
 use crate::store::shared::rules::View;
 use crate::ticket::{Fence, Ticket};
 use crate::time::Timestamp;

@@ -11,7 +11,7 @@ use crate::store::contract::facts::StoreFacts;
 use crate::store::contract::outcome::{
     ApplyOutcome, CreateOutcome, Ended, LoadOutcome, Remember, SignInOutcome,
 };
-use crate::store::contract::record::{NewRecord, REMEMBERED, Record};
+use crate::store::record::{NewRecord, REMEMBERED, Record};
 use crate::store::shared::rules::{self, View};
 use crate::ticket::{Fence, Ticket};
 use crate::time::Timestamp;

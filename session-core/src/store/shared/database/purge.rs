@@ -6,7 +6,7 @@ use crate::id::SessionId;
 use crate::store::client::wait::Deadline;
 use crate::store::contract::abilities::PurgeExpired;
 use crate::store::contract::error::{StoreError, skip_corrupt};
-use crate::store::contract::record::Record;
+use crate::store::record::Record;
 use crate::store::shared::database::retry::{Backoff, retry, unless_overtaken};
 use crate::store::shared::database::rows::{self, millis};
 use crate::store::shared::database::store::PAGE_ROWS;

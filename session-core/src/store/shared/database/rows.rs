@@ -9,7 +9,7 @@ use crate::store::contract::error::{Corrupt, StoreError};
 use crate::store::contract::facts::StoreFacts;
 use crate::store::contract::feed::FeedItem;
 use crate::store::contract::outcome::{Ended, LoadOutcome};
-use crate::store::contract::record::{REMEMBERED, Record};
+use crate::store::record::{REMEMBERED, Record};
 use crate::store::shared::database::{Row, Swap};
 use crate::store::shared::snapshot::{Scope, Snapshot, Written};
 use crate::ticket::Fence;

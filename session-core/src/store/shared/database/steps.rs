@@ -18,7 +18,7 @@ use crate::store::client::wait::Deadline;
 use crate::store::contract::error::{Applied, ErrorKind, StoreError};
 use crate::store::contract::facts::{ClockSource, StoreFacts};
 use crate::store::contract::outcome::LoadOutcome;
-use crate::store::contract::record::Record;
+use crate::store::record::Record;
 use crate::store::shared::database::retry::{Backoff, retry, unless_overtaken};
 use crate::store::shared::database::rows;
 use crate::store::shared::database::{

@@ -22,8 +22,8 @@ use crate::store::contract::facts::{ClockSource, StoreFacts};
 use crate::store::contract::outcome::{
     ApplyOutcome, CreateOutcome, Freshness, LoadOutcome, Remember, SignInOutcome,
 };
-use crate::store::contract::record::{NewRecord, Record};
 use crate::store::contract::session_store::SessionStore;
+use crate::store::record::{NewRecord, Record};
 use crate::store::shared::database::retry::{Backoff, retry};
 use crate::store::shared::database::rows;
 use crate::store::shared::database::sharding::IfMissing;
