@@ -91,8 +91,8 @@ impl Server for PostgresStore {
 
         let Some(row) = reply else {
             // Another transaction has locked the row of the session, or it has ended.
-            // A batch skips locked rows. `held` waits for the lock, so that the rules run again on
-            // what that transaction has left.
+            // A batch skips locked rows. `read_locked` waits for the lock, so that the rules run
+            // again on what that transaction has left.
             let found = match self.read_locked(id, deadline).await? {
                 Some(stored) => stored.into(),
                 None => Snapshot::new(self.clock().estimate()),

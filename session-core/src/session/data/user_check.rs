@@ -7,11 +7,12 @@
 //! - Only a hook with one of two permits stays parked, so that a crowd cannot drain the pool.
 //! - Messages must not hide a ban, so another task finishes a hook that gets no permit. The hook
 //!   has then *moved*.
-//! - A hook that fails there may need its own task. It gets that once more, even without a permit:
-//!   slow pages are better than a missed ban.
+//! - A hook that fails there at once may need its own task. It gets that once more, even without a
+//!   permit: slow pages are better than a missed ban.
 //!
 //! A check runs the hook anew in each of the [`STAGES`], until an [`Outcome`] is final. A hook that
-//! is never parked needs only the first.
+//! is never parked needs only the first. After `ValidAfterMove`, the next check has only the stage
+//! that moves the hook: see [`STAGES_AFTER_MOVE`].
 //!
 //! | the hook | in the socket's task | after its stage has moved it |
 //! |---|---|---|

@@ -2,7 +2,7 @@
 //!
 //! A record keeps the hashes of its last few secrets, each in a *slot*. A new secret is
 //! *unpresented* until a request comes with it, which shows that the client has received it. That
-//! request's write *promotes* it to the current one: see `store/record/secrets.rs`.
+//! request's write *promotes* it to the current one: see `store/contract/record/secrets.rs`.
 
 use super::generation::Generation;
 use super::link::ChildLink;

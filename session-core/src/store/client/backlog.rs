@@ -9,7 +9,7 @@
 //! | [`State`] | begins | new urgent calls go first | calls become overdue |
 //! |---|---|---|---|
 //! | normal | at first, and 20 s after an overload began | no | no |
-//! | overloaded | when more than 1 in 4 sent calls are [abandoned](Backlog::note_abandoned), or by [adoption](Backlog::adopt_overload) | yes | after waiting 500 ms, or [less](Backlog::max_wait) |
+//! | overloaded | when more than 1 in 4 sent calls, and at least 8, are [abandoned](Backlog::note_abandoned) after 500 ms or more; or by [adoption](Backlog::adopt_overload) | yes | after waiting 500 ms, or [less](Backlog::max_wait) |
 //! | recovering | 7 s after an overload began | yes | no |
 //!
 //! The state only decides how calls are marked, and a call keeps its marks when the state changes.
@@ -19,8 +19,8 @@
 //! 2. the other calls that are not overdue, the oldest first;
 //! 3. overdue calls, urgent or not, the newest first: it has the most time left.
 //!
-//! The queue refuses and drops nothing. An overdue call waits until it is served or its caller
-//! leaves.
+//! A backlog refuses and drops nothing, although a `Batcher` limits its length. An overdue call
+//! waits until it is served or its caller leaves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

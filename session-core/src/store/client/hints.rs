@@ -6,7 +6,7 @@
 //!
 //! | hint | given by | read by | effect |
 //! |---|---|---|---|
-//! | [`urgent_if`] | `Instrumented`, `commit::sign_in` | `Backlog::push` | the call goes first in an overload |
+//! | [`urgent_if`] | `Instrumented`, `commit::sign_in` | `Backlog::push` | the call goes first in an overload and its recovery |
 //! | [`as_abandoned`] | the task that finishes a write for a handler | `Batcher` and `Permit`, at the reply | the call counts towards an overload |
 //! | [`share_overload`] | `Batcher`, around each batch | `Pool` | the pool's queue is overloaded too |
 

@@ -37,7 +37,7 @@ const MAX_LINGER: Duration = Duration::from_millis(50);
 /// - The number and size of waiting operations are limited. Beyond the limit, callers receive
 ///   `Unavailable` at once.
 /// - The oldest operations are sent first, until the wait is so long that many callers give up
-///   before the reply. Then those that have waited for half a second let newer ones go first.
+///   before the reply. Then newer ones overtake those that have waited long, half a second at most.
 ///
 /// Concurrent operations are applied in any order.
 ///

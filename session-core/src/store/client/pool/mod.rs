@@ -33,8 +33,8 @@
 //!
 //! # The life of a connection
 //!
-//! - It follows the primary: it asks twice a second whether its server still takes writes. One to a
-//!   read-only server only reads, and is replaced after half a second.
+//! - It follows the primary: while in use, it asks twice a second whether its server still takes
+//!   writes. One to a read-only server only reads, and is replaced after half a second.
 //! - While `idle`, it is checked before it is used, and closed before a firewall drops it. Only a
 //!   `load` can be its own check.
 //! - A check or a login goes on if its caller leaves: see `abandoned`.
