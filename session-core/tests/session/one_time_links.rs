@@ -41,6 +41,24 @@ async fn of_concurrent_requests_one_spends_a_link() {
     }
 }
 
+#[tokio::test]
+async fn concurrent_forms_that_replace_a_link_all_succeed() {
+    for seed in 0..20 {
+        let (world, _) = World::with_users();
+        world.store.yield_by(seed);
+
+        let replace = async |_| {
+            let alice = User::new("alice");
+            world.sessions.end_links(RESET, &alice).await.unwrap();
+            issue(&world, RESET, "alice").await
+        };
+        let tokens = join_all((0..8).map(replace)).await;
+
+        let checked = join_all(tokens.iter().map(|token| check(&world, token))).await;
+        assert!(checked.iter().any(Result::is_ok), "seed {seed}");
+    }
+}
+
 /// SECURITY 125
 #[tokio::test]
 async fn a_link_takes_those_of_its_user_and_purpose_along_and_no_others() {

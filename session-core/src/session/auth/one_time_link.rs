@@ -23,6 +23,10 @@ use crate::token::{SessionSecret, SessionToken};
 /// The number of links that a user can have for one purpose. One more evicts the oldest.
 const MAX_LINKS: usize = 16;
 
+/// The attempts to store a link. Each fails if the user's links are ended meanwhile, as by another
+/// copy of a form that replaces them.
+const ISSUE_TRIES: usize = 16;
+
 /// A kind of [one-time link](Sessions::issue_link) for users of the type `U`.
 ///
 /// `U` must be your [`Users::User`](crate::Users::User): any other type compiles, but fails with
@@ -110,21 +114,27 @@ impl Sessions {
         let user = self.user_from_row(user)?;
 
         let store = &**self.store();
-        let ticket = store.ticket(&purpose.subject(&user)?).await?;
-        let token = self.new_link_token(ticket.subject());
-        let link = OneTimeLink {
-            hash: *token.secret.hash().as_bytes(),
-            purpose: purpose.name.to_owned(),
-            user: Subject::new(&user.id)?,
-            recipient: purpose.recipient(&user)?,
-        };
-
+        let subject = purpose.subject(&user)?;
         let policy = LimitPolicy::EndOldest;
         let limit = NonZeroUsize::new(MAX_LINKS).map(|max| SignInLimit { max, policy });
-        metadata::insert_within(store, &ticket, token.id, &link, purpose.lifetime, limit).await?;
 
-        self.report_link(EventKind::LinkIssued, purpose.name, Some(&link.user));
-        Ok(self.encode(&token))
+        for _ in 0..ISSUE_TRIES {
+            let ticket = store.ticket(&subject).await?;
+            let token = self.new_link_token(ticket.subject());
+            let link = OneTimeLink {
+                hash: *token.secret.hash().as_bytes(),
+                purpose: purpose.name.to_owned(),
+                user: Subject::new(&user.id)?,
+                recipient: purpose.recipient(&user)?,
+            };
+
+            let life = purpose.lifetime;
+            if metadata::insert_within(store, &ticket, token.id, &link, life, limit).await? {
+                self.report_link(EventKind::LinkIssued, purpose.name, Some(&link.user));
+                return Ok(self.encode(&token));
+            }
+        }
+        Err(metadata::overtaken(store).into())
     }
 
     /// Ends a user's [one-time links](Self::issue_link) of one purpose, whatever address they were

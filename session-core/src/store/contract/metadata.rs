@@ -90,10 +90,14 @@ pub async fn insert<T: Metadata>(
     life: Duration,
 ) -> Result<(), StoreError> {
     let id = SessionId::generate(store.facts().sharding.shard_of(ticket.subject()));
-    insert_within(store, ticket, id, value, life, None).await
+    if insert_within(store, ticket, id, value, life, None).await? {
+        return Ok(());
+    }
+    Err(overtaken(store))
 }
 
-/// As [`insert`], with a new `id` in the subject's shard, and under a limit on its records.
+/// As [`insert`], with a new `id` in the subject's shard, and under a limit on its records. Returns
+/// `false` if the subject's metadata was removed after the ticket was taken.
 pub(crate) async fn insert_within<T: Metadata>(
     store: &dyn SessionStore,
     ticket: &Ticket,
@@ -101,16 +105,19 @@ pub(crate) async fn insert_within<T: Metadata>(
     value: &T,
     life: Duration,
     limit: Option<SignInLimit>,
-) -> Result<(), StoreError> {
+) -> Result<bool, StoreError> {
     let name = EntryName::new(T::ENTRY).map_err(|error| invalid(store, error))?;
     let text = JsonText::encode(value).map_err(|error| invalid(store, error))?;
     let record = record(life).with_entries([(name, text)]);
 
-    match store.sign_in(ticket, id, &record, limit).await? {
-        SignInOutcome::Admitted { .. } => Ok(()),
-        _ => Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)
-            .because("metadata was removed while it was being written")),
-    }
+    let outcome = store.sign_in(ticket, id, &record, limit).await?;
+    Ok(matches!(outcome, SignInOutcome::Admitted { .. }))
+}
+
+/// The error of an insert that a removal has overtaken.
+pub(crate) fn overtaken(store: &dyn SessionStore) -> StoreError {
+    StoreError::new(store.facts().name, ErrorKind::Unavailable)
+        .because("metadata was removed while it was being written")
 }
 
 /// A record that no cookie opens, and that lives for `life`.
