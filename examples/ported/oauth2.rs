@@ -4,6 +4,19 @@
 //! Register an OAuth app at GitHub, with the callback URL `http://127.0.0.1:3000/oauth/callback`.
 //!
 //! It is tested only with our own stand-in for GitHub. For a site that goes live, see `openid/`.
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! rand = "0.10"
+//! reqwest = { version = "0.13", features = ["form", "json"] }
+//! serde = { version = "1", features = ["derive"] }
+//! sqlx = { version = "0.9", features = ["runtime-tokio", "sqlite"] }
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-sqlite = { git = "ADDRESS" }
+//! ```
 
 use std::{collections::HashMap, env};
 

@@ -1,5 +1,18 @@
 //! The example `sqlite` of axum-login, ported: users and sessions are in one SQLite file.
 //! `cargo run --bin ported_sqlite`, then sign in as ferris with the password hunter42.
+//!
+//! A copy needs these dependencies, where ADDRESS is this repository's clone URL:
+//!
+//! ```toml
+//! axum = "0.8"
+//! maud = { version = "0.27", features = ["axum"] }
+//! password-auth = "1"
+//! serde = { version = "1", features = ["derive"] }
+//! sqlx = { version = "0.9", features = ["runtime-tokio", "sqlite"] }
+//! tokio = { version = "1", features = ["full"] }
+//! session-tower = { git = "ADDRESS" }
+//! store-sqlite = { git = "ADDRESS" }
+//! ```
 
 use axum::extract::State;
 use axum::http::Uri;

@@ -2,17 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 
 const MANIFEST: &str = include_str!("../Cargo.toml");
 const LOCK_FILE: &str = include_str!("../../Cargo.lock");
 
 /// Returns the name and the text of each example that is one file.
 fn examples() -> Vec<(String, String)> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let folders = [folder.to_owned(), folder.join("ported")];
+
     let mut examples = Vec::new();
-    for entry in fs::read_dir(env!("CARGO_MANIFEST_DIR")).unwrap() {
+    for entry in folders
+        .iter()
+        .flat_map(|folder| fs::read_dir(folder).unwrap())
+    {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();
-        if name.ends_with(".rs") {
+        if name.ends_with(".rs") && name != "tests.rs" {
             examples.push((name, fs::read_to_string(entry.path()).unwrap()));
         }
     }
