@@ -177,7 +177,13 @@ async fn double_clicks(servers: &mut [Server; 2], pool: &PgPool) {
     alice
         .click(servers, &reset, &password, (1, "/sign-in"))
         .await;
-    assert_eq!(servers[0].sign_in(first).await.status(), 303);
+    let alice = cookie(&servers[0].sign_in(first).await);
+
+    // Each of these ends the links of the others, some while they are being issued.
+    let change = [("email", "alicia@example.com"), ("current", first)];
+    let posts = (0..8).map(|index| servers[index % 2].post("/email", &alice, &change));
+    let statuses = sorted_statuses(&join_all(posts).await);
+    assert!(statuses.iter().all(|status| *status < 500), "{statuses:?}");
 }
 
 #[derive(Default)]
