@@ -69,7 +69,7 @@ async fn page(session: Session, body: Markup) -> Reply {
     Ok(page.into_response())
 }
 
-async fn form(session: Session, button: &str) -> Reply {
+async fn form(session: Session, query: SignInQuery, button: &str) -> Reply {
     let submit_once = "const button = this.querySelector('button');
         button.disabled = true;
         window.onpagehide = () => button.disabled = false";
@@ -79,14 +79,15 @@ async fn form(session: Session, button: &str) -> Reply {
             p { label { "Password " input name="password" type="password"; } }
             button { (button) }
         }
-        p { a href="/sign-in" { "Sign in" } " · " a href="/sign-up" { "Sign up" } }
+        p { a href={ "/sign-in" (query) } { "Sign in" } }
+        p { a href={ "/sign-up" (query) } { "Sign up" } }
     };
     page(session, form).await
 }
 
-async fn refuse(session: Session, button: &str, reason: &str) -> Reply {
+async fn refuse(session: Session, query: SignInQuery, button: &str, reason: &str) -> Reply {
     session.flash_as(FlashLevel::Error, reason).await?;
-    form(session, button).await
+    form(session, query, button).await
 }
 
 // 3. Sign-up and sign-in
@@ -97,23 +98,29 @@ struct Login {
     password: String,
 }
 
-async fn sign_up(session: Session, State(db): State<Db>, Form(login): Form<Login>) -> Reply {
+async fn sign_up(
+    session: Session,
+    query: SignInQuery,
+    State(db): State<Db>,
+    Form(login): Form<Login>,
+) -> Reply {
     let email = login.email.trim().to_owned();
     if !email.contains('@') || login.password.chars().count() < 8 {
-        return refuse(session, "Sign up", "Invalid email, or short password.").await;
+        let reason = "Invalid email, or short password.";
+        return refuse(session, query, "Sign up", reason).await;
     }
 
     let hash = spawn_blocking(|| password_auth::generate_hash(login.password)).await?;
     let insert = sqlx::query("INSERT OR IGNORE INTO users (email, hash) VALUES (?, ?)");
     let inserted = insert.bind(&email).bind(&hash).execute(&db.0).await?;
     if inserted.rows_affected() == 0 {
-        return refuse(session, "Sign up", "This email is taken.").await;
+        return refuse(session, query, "Sign up", "This email is taken.").await;
     }
 
     let id = inserted.last_insert_rowid();
     session.sign_in_as(&User { id, email, hash }).await?;
     session.flash_as(FlashLevel::Success, "Welcome!").await?;
-    Ok(Redirect::to("/").into_response())
+    Ok(Redirect::to(&query.return_to).into_response())
 }
 
 async fn sign_in(
@@ -130,7 +137,7 @@ async fn sign_in(
         user.filter(|user| password_auth::verify_password(&login.password, &user.hash).is_ok())
     };
     let Some(user) = spawn_blocking(verify).await? else {
-        return refuse(session, "Sign in", "Wrong email or password.").await;
+        return refuse(session, query, "Sign in", "Wrong email or password.").await;
     };
 
     session.sign_in_as(&user).await?;
@@ -165,7 +172,7 @@ async fn main() -> Result<(), BoxError> {
     let store = store_sqlite::SqliteStore::open("sessions.db").await?;
     let sessions = Sessions::builder(store).users(db.clone()).build();
 
-    let show = |button| get(move |session| form(session, button));
+    let show = |button| get(move |session, query| form(session, query, button));
     let app = Router::new()
         .route("/", get(home))
         .route_layer(require_sign_in("/sign-in"))

@@ -50,3 +50,15 @@ async fn a_password_needs_eight_characters_and_a_space_after_the_address_does_no
         assert_eq!(reply.status(), status, "{path} {form:?}");
     }
 }
+
+#[tokio::test]
+async fn a_new_user_returns_to_the_page_that_they_wanted() {
+    let (_folder, app) = start().await;
+    let browser = app.client();
+    let form = [("email", "alice@example.com"), ("password", "wonderland")];
+
+    let refused = browser.post("/sign-in?return_to=%2Forders", &form).await;
+    let sign_up = "/sign-up?return_to=%2Forders";
+    assert!(refused.text().contains(sign_up), "{}", refused.text());
+    assert_eq!(browser.post(sign_up, &form).await.location(), "/orders");
+}
