@@ -2,7 +2,7 @@
 
 use axum::Json;
 use session_tower::{Key, SessionHandle};
-use webauthn_rs::prelude::{DiscoverableAuthentication, PublicKeyCredential};
+use webauthn_rs::prelude::{Credential, DiscoverableAuthentication, Passkey, PublicKeyCredential};
 use webauthn_rs_proto::{AllowCredentials, CollectedClientData, PublicKeyCredentialRequestOptions};
 
 use super::app::{App, Failure};
@@ -79,6 +79,7 @@ async fn check(
         return Err(Failure::wrong_passkey("the user has no such passkey"));
     };
 
+    saved.passkey = with_current_backup_flag(saved.passkey, credential);
     let result = app
         .webauthn
         .finish_discoverable_authentication_v2(credential, state, &saved.passkey)
@@ -100,4 +101,16 @@ async fn check(
     saved.passkey.update_credential(&result);
     let now = session.sessions().now();
     Ok(app.db.record_use(&saved, result.counter(), now).await?)
+}
+
+/// webauthn-rs refuses a passkey whose flag "backup eligible" has changed, which locks its owner
+/// out when a provider begins to sync it. We have no policy on backups, so the signed flag counts.
+fn with_current_backup_flag(passkey: Passkey, answer: &PublicKeyCredential) -> Passkey {
+    const FLAGS_OFFSET: usize = 32;
+    const BACKUP_ELIGIBLE: u8 = 0x08;
+
+    let flags = answer.response.authenticator_data.get(FLAGS_OFFSET);
+    let mut credential = Credential::from(passkey);
+    credential.backup_eligible = flags.is_some_and(|flags| flags & BACKUP_ELIGIBLE != 0);
+    credential.into()
 }

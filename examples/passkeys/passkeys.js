@@ -5,6 +5,9 @@
 const UNSUPPORTED = "This browser cannot use passkeys. Update it, or try another one.";
 const OUTAGE = "The site is not available at the moment. Try again shortly.";
 
+/** A minute less than the life of a challenge, which leaves time for a PIN or a fingerprint. */
+const AUTOFILL_LIFETIME_MS = 4 * 60_000;
+
 /** @type {Record<string, string>} The errors of the browser's prompt, by name. */
 const PROMPT_ERRORS = {
   // Browsers do not tell these apart, so that a site cannot probe for passkeys.
@@ -49,7 +52,10 @@ addEventListener("focusin", async (event) => {
   if (!(await window.PublicKeyCredential?.isConditionalMediationAvailable?.())) return;
   if (isBusy || autofill) return;
 
-  const { signal } = (autofill = new AbortController());
+  // Browsers would offer the challenge for ever. After this, the next focus gets a new one.
+  const controller = (autofill = new AbortController());
+  setTimeout(() => controller.abort(), AUTOFILL_LIFETIME_MS);
+  const { signal } = controller;
 
   // Until a passkey is picked, the user has asked for nothing, so a failure is not shown.
   const { form } = field;
@@ -143,10 +149,13 @@ async function post(url, body, signal) {
   }).catch(() => null);
   if (!response || response.status >= 500) throw new Refusal(OUTAGE);
 
+  if (response.ok) {
+    // The connection can still break before the body is complete.
+    return response.json().catch(() => Promise.reject(new Refusal(OUTAGE)));
+  }
+
   // A proxy's refusal is not JSON.
   const reply = await response.json().catch(() => ({}));
-  if (response.ok) return reply;
-
   if (reply.sign_in) {
     location.assign(reply.sign_in);
     throw new Refusal("Use your passkey first.");

@@ -16,7 +16,8 @@ const MAX_CREDENTIAL_ID: usize = 1023;
 pub type Options = PublicKeyCredentialCreationOptions;
 pub type Credential = RegisterPublicKeyCredential;
 
-/// The form with the name of an account or of a passkey.
+/// The form with the name of an account or of a passkey. A name is only a label: two can look
+/// alike, so identify users by their ids.
 #[derive(Deserialize)]
 pub struct NameForm {
     name: String,

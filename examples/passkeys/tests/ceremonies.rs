@@ -6,7 +6,9 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 
-use crate::authenticator::{Authenticator, BACKED_UP, USER_PRESENT, USER_VERIFIED, encode};
+use crate::authenticator::{
+    Authenticator, BACKED_UP, BACKUP_ELIGIBLE, USER_PRESENT, USER_VERIFIED, encode,
+};
 use crate::fixture::{Deployment, EXPIRED, MINUTE, WRONG};
 
 type Fault = fn(&mut Authenticator);
@@ -35,6 +37,18 @@ async fn a_sign_in_returns_to_the_requested_page_and_never_to_another_site() {
         let path = format!("/sign-in?return_to={return_to}");
         assert_eq!(browser.post(&path, &answer).await.json(), next);
         assert_eq!(browser.user().await.as_deref(), Some("alice"));
+    }
+}
+
+#[tokio::test]
+async fn a_passkey_keeps_working_when_its_provider_starts_or_stops_syncing_it() {
+    let site = Deployment::start().await;
+    let (_, mut passkey) = site.sign_up("alice").await;
+
+    let synced = BACKUP_ELIGIBLE | BACKED_UP;
+    for backup in [synced, synced, BACKUP_ELIGIBLE, 0] {
+        passkey.flags = USER_PRESENT | USER_VERIFIED | backup;
+        site.browser().prove("/sign-in", &passkey).await.assert_ok();
     }
 }
 
