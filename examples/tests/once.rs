@@ -84,7 +84,7 @@ async fn check_code(session: Session, Form(form): Form<Code>) -> Result<Redirect
     let answer = Some(MailedCode {
         user_id: attempt.user.id.to_string(),
         sign_in_expires_at: pending.expires_at,
-        code: form.code,
+        code: form.code.trim().to_owned(),
     });
 
     // A typo leaves the code in place. The right answer takes it, so it works once.
@@ -92,7 +92,7 @@ async fn check_code(session: Session, Form(form): Form<Code>) -> Result<Redirect
         && session.get(MAILED).await? == answer
         && session.take(MAILED).await? == answer;
     if !is_right {
-        session.flash("That code is wrong.").await?;
+        session.flash("That code is wrong or used.").await?;
         return Ok(Redirect::to("/code"));
     }
     Ok(Redirect::to(&attempt.finish("email").await?))
