@@ -21,7 +21,7 @@ pub type Challenges<T> = Key<Vec<Stored<T>>>;
 pub struct Stored<T> {
     id: Uuid,
     expires_at: Timestamp,
-    /// Who was signed in. A sign-in copies the session's entries, and the copy of a visitor's
+    /// The signed-in user. A sign-in copies the session's entries, and the copy of a visitor's
     /// challenge must not work a second time.
     user: Option<String>,
     state: T,

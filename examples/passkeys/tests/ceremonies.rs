@@ -13,7 +13,7 @@ use crate::fixture::{Deployment, EXPIRED, MINUTE, WRONG};
 
 type Fault = fn(&mut Authenticator);
 
-/// What WebAuthn has a relying party check in both ceremonies.
+/// The faults that WebAuthn has a relying party refuse in both ceremonies.
 const FAULTS: [Fault; 9] = [
     |key| key.client_data = json!({ "type": "payment.get" }),
     |key| key.client_data = json!({ "challenge": encode([7; 32]) }),

@@ -79,14 +79,14 @@ const STAGES_AFTER_MOVE: &[Stage] = &[
 struct Stage {
     /// Its earliest start, from the beginning of the check. It also waits for the stage before it.
     start_ms: u64,
-    /// Whether a socket's first check skips the hook if the user was loaded in the last 30 s. The
+    /// If set, a socket's first check skips the hook if the user was loaded in the last 30 s. The
     /// request that opened the socket has usually just done that.
     cached: bool,
-    /// Whether it first waits for one of the [`MAX_PARKED_HOOKS`] permits.
+    /// If set, it first waits for one of the [`MAX_PARKED_HOOKS`] permits.
     permit: bool,
-    /// How long the hook may be parked.
+    /// The time for which the hook may be parked.
     pause: Pause,
-    /// What a standby task does with the hook after that.
+    /// The standby task's action on the hook after that time.
     if_parked: Takeover,
 }
 

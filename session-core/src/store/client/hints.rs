@@ -1,4 +1,4 @@
-//! What a [queue](super::backlog) is told about a call, beside the call's arguments.
+//! Hints about a call for its [queue](super::backlog), beside the call's arguments.
 //!
 //! These are task-locals, because they have to pass through public traits that have no argument for
 //! them: `SessionStore`, with any layers, and `BatchSender`. A hint covers every call that its

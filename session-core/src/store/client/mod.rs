@@ -1,4 +1,4 @@
-//! What a client of a server needs. Nothing here decides anything about a session.
+//! The parts of a server's client. Nothing here decides anything about a session.
 //!
 //! | for | modules |
 //! |---|---|
