@@ -52,7 +52,8 @@ async fn a_postgres_whose_disk_is_full_refuses_writes_until_space_is_freed() {
     let users = fixture.users().await;
     let mut admin = PgConnection::connect(&fixture.machine.url()).await.unwrap();
     let folder = disk.path("space");
-    let make = format!("COPY (SELECT) TO PROGRAM 'mkdir -m 700 {folder}'");
+    // Copy no row: if `mkdir` had already exited, writing one would fail with a broken pipe.
+    let make = format!("COPY (SELECT WHERE false) TO PROGRAM 'mkdir -m 700 {folder}'");
     admin.execute(raw_sql(AssertSqlSafe(make))).await.unwrap();
     let space = format!("CREATE TABLESPACE small LOCATION '{folder}'");
     admin.execute(raw_sql(AssertSqlSafe(space))).await.unwrap();
