@@ -349,6 +349,19 @@ async fn staff_impersonate_with_a_banner_and_go_back() {
 }
 
 #[tokio::test]
+async fn an_impersonation_that_is_sent_eight_times_at_once_signs_nobody_out() {
+    let world = World::new().await;
+    let sam = world.app.signed_in(SAM).await;
+
+    for _ in 0..20 {
+        successes(&sam, "/impersonate", &[("name", "alice")], "/").await;
+        assert_eq!(who(&sam).await, "alice");
+        successes(&sam, "/back", &[], "/").await;
+        assert_eq!(who(&sam).await, "sam");
+    }
+}
+
+#[tokio::test]
 async fn only_staff_impersonate_and_only_customers() {
     let world = World::new().await;
     let alice = world.app.signed_in(ALICE).await;

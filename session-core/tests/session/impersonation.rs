@@ -1,9 +1,12 @@
 //! Impersonation.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
-use session_core::{EndCause, Event, EventKind};
+use futures_util::future::join_all;
+use session_core::{EndCause, Event, EventKind, SessionError};
 use test_intercept::{Fault, Verb};
+use tokio::time::sleep;
 
 use crate::support::{Jar, World, assert_fails};
 
@@ -157,6 +160,69 @@ async fn events_name_both_people() {
     let kinds: Vec<_> = seen.iter().filter(of_both).map(|event| event.0).collect();
     let end = EventKind::Destroyed(EndCause::Replaced);
     assert_eq!(kinds, [EventKind::ActingBegan, end]);
+}
+
+#[tokio::test]
+async fn of_concurrent_impersonations_one_begins_whichever_response_comes_last() {
+    for seed in 0..20 {
+        let world = World::new();
+        let mut jar = world.signed_in("bob").await;
+        let mut requests = Vec::from_iter((0..8).map(|_| world.request(&jar)));
+        for request in &requests {
+            request.subject().await.unwrap();
+        }
+
+        world.store.yield_by(seed);
+        let mut results = join_all(requests.iter().map(|request| request.act_as("alice"))).await;
+        results.retain(|result| !matches!(result, Err(SessionError::Conflict)));
+        assert!(matches!(results[..], [Ok(())]), "{results:?}");
+
+        fastrand::Rng::with_seed(seed).shuffle(&mut requests);
+        for request in &requests {
+            world.answer(request, &mut jar).await;
+        }
+        assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
+        assert!(stop_impersonating(&world, &mut jar).await);
+        assert_eq!(world.sessions.count().await.unwrap(), 1);
+    }
+}
+
+#[tokio::test]
+async fn an_impersonation_whose_response_was_lost_is_replaced() {
+    let world = World::new();
+    let mut jar = world.signed_in("bob").await;
+    let mut lost = jar.clone();
+    world.act_as(&mut lost, "alice").await;
+
+    world.act_as(&mut jar, "carol").await;
+    assert_eq!(world.who(&mut jar).await.as_deref(), Some("carol"));
+    assert_eq!(world.who(&mut lost).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tab_that_keeps_writing_does_not_prevent_an_impersonation() {
+    let world = World::new();
+    let mut jar = world.signed_in("bob").await;
+    let mut tab = jar.clone();
+    let writer = world.restarted(|builder| builder);
+    world.store.set_round_trip(Duration::from_millis(20));
+
+    // Several writes land between any load and the next change.
+    let writes = (0..400).map(|number| {
+        let (writer, mut tab) = (&writer, tab.clone());
+        async move {
+            sleep(Duration::from_millis(number.into())).await;
+            writer.write(&mut tab, "n", number).await;
+        }
+    });
+    let act = async {
+        sleep(Duration::from_millis(50)).await;
+        world.act_as(&mut jar, "alice").await;
+    };
+    tokio::join!(join_all(writes), act);
+
+    assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
+    assert!(world.read(&mut tab, "n").await.is_some());
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use crate::session::stored::link::{ChildLink, Impersonation, impersonation_of};
 use crate::session::stored::live::Live;
 use crate::session::stored::reserved::{self, IMPERSONATION};
 use crate::session::stored::retry::{self, Renewed, TRIES};
-use crate::store::record::SecretState;
+use crate::store::record::{Record, SecretState};
 use crate::store::{Change, Freshness};
 use crate::token::SessionToken;
 
@@ -49,6 +49,7 @@ impl SessionHandle {
     /// [`SessionError::NotSignedIn`] if nobody is signed in with a cookie, or only to a web view;
     /// [`SessionError::UnknownUser`] if [`Users`](crate::Users) does not find `user`;
     /// [`SessionError::Acting`] during another impersonation;
+    /// [`SessionError::Conflict`] if a concurrent request has just begun one;
     /// [`SessionError::Committed`]; the store's failure, after which nothing has changed.
     #[doc(alias = "impersonate")]
     #[doc(alias = "impersonation", alias = "switch_user")]
@@ -98,9 +99,8 @@ impl SessionHandle {
             subject: user,
             session: token.id,
         };
-        let change = Change::new().set_reserved(IMPERSONATION, &impersonation)?;
         // Nobody can open the new session until the impersonator's own session names it.
-        let naming = self.apply(&own, self.with_use(change, &own));
+        let naming = self.name_impersonation(own.clone(), &impersonation);
         // The commit will only see the new session, so the predecessor of the impersonator's own
         // session is ended here.
         if let Err(error) = self.settle_predecessor_after(naming).await {
@@ -120,6 +120,33 @@ impl SessionHandle {
         sessions.report_for_record(EventKind::ActingBegan, token.id, &record);
         self.state(|state| state.begin(token, record));
         Ok(())
+    }
+
+    /// Writes `impersonation` into the impersonator's own session, unless another request has begun
+    /// one since `own` was loaded. That request's cookie may be the last to reach the browser, so
+    /// replacing its impersonation could sign the impersonator out.
+    async fn name_impersonation(
+        &self,
+        mut own: Live,
+        impersonation: &Impersonation,
+    ) -> Result<Record, SessionError> {
+        let change = Change::new().set_reserved(IMPERSONATION, impersonation)?;
+        let named_by = |own: &Live| impersonation_of(&own.record).map(|named| named.session);
+        let earlier = named_by(&own);
+
+        for _ in 0..TRIES {
+            let guarded = change.clone().guarded_by(own.record.revision());
+            match self.apply(&own, self.with_use(guarded, &own)).await {
+                Err(SessionError::Conflict) => own = self.reload().await?,
+                applied => return applied,
+            }
+            if named_by(&own) != earlier {
+                return Err(SessionError::Conflict);
+            }
+        }
+
+        // Other entries keep changing, which is no reason to refuse.
+        self.apply(&own, self.with_use(change, &own)).await
     }
 
     /// Stops an [impersonation](Self::act_as), and returns the impersonator to their own

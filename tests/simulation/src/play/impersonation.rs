@@ -4,7 +4,7 @@ use session_core::SessionHandle;
 
 use super::Player;
 use super::request::{Outcome, Route};
-use crate::model::{Checked, CredentialNo, Kind, SessionNo, Truth, ensure};
+use crate::model::{Checked, CredentialNo, Kind, Session, SessionNo, Truth, ensure};
 use crate::moves::{Device, User};
 
 impl Player<'_> {
@@ -20,10 +20,15 @@ impl Player<'_> {
         // E22. An impersonation of somebody who was banned meanwhile ends with its first request.
         let is_fresh = Truth::from(self.resumed.is_none()).max(Truth::Maybe);
         let is_unknown = is_fresh.min(self.model.is_banned(user).into());
+        // Another impersonation may have begun since the request, or a cache, loaded the session.
+        let is_rival = |it: &Session| staff.is_some_and(|s| it.kind == Kind::Impersonation(s));
+        let may_be_outdated = self.resumed.is_some() || self.server.settings.is_cached;
+        let is_overtaken = may_be_outdated && !self.model.select(is_rival).is_empty();
         let refusals = [
             ("not-signed-in", staff.is_none().into()),
             in_person,
             ("unknown-user", is_unknown),
+            ("conflict", Truth::from(is_overtaken).perhaps()),
         ];
         let happens = reply.expect("an impersonation", &refusals)?;
         let Some(staff) = staff.filter(|_| happens != Truth::No) else {
