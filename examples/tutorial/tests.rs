@@ -12,8 +12,10 @@ async fn start() -> (tempfile::TempDir, session_tower::testing::TestApp) {
 
     let app = crate::with_users(store, db.clone(), |sessions| {
         Router::new()
+            .route("/", get(home))
             .route("/sign-up", post(sign_up))
             .route("/sign-in", post(sign_in))
+            .route("/sign-out", post(sign_out))
             .layer(SessionLayer::for_site(sessions, &crate::site()))
             .with_state(db)
     });
@@ -34,6 +36,28 @@ async fn a_sign_up_that_is_sent_eight_times_at_once_makes_one_account() {
     assert_eq!(replies.len(), 1);
     assert_eq!(replies[0].location(), "/");
     assert_eq!(app.sessions().devices_of(1).await.unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn eight_sign_ins_or_sign_outs_at_once_leave_other_devices_alone() {
+    let (_folder, app) = start().await;
+    let form = [("email", "alice@example.com"), ("password", "wonderland")];
+    let phone = app.client();
+    phone.post("/sign-up", &form).await;
+    assert_eq!(phone.get("/").await.status(), 200);
+
+    let browser = app.client();
+    for (path, next, status) in [("/sign-in", "/", 200), ("/sign-out", "/sign-in", 401)] {
+        let clicks = (0..8).map(|_| browser.post(path, &form));
+        let mut replies = futures_util::future::join_all(clicks).await;
+        replies.push(browser.post(path, &form).await);
+
+        for reply in replies {
+            assert_eq!(reply.location(), next, "{reply:?}");
+        }
+        assert_eq!(browser.get("/").await.status(), status, "{path}");
+        assert_eq!(phone.get("/").await.status(), 200, "{path}");
+    }
 }
 
 #[tokio::test]

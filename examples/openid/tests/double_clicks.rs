@@ -1,4 +1,4 @@
-//! A callback that reaches two servers on PostgreSQL eight times at once.
+//! Callbacks that reach two servers on PostgreSQL eight times at once.
 
 use axum::body::Body;
 use axum::http::Request;
@@ -14,26 +14,64 @@ use super::{SITE, StandIn, bff, parameters, web};
 async fn a_code_is_redeemed_once_and_other_tabs_keep_their_attempts() {
     let postgres = PostgresServer::start(&["fsync=off"]);
     let stand_in = StandIn::start().await;
-    let issuer = &stand_in.issuer;
-    let site = || Site::new(SITE).unwrap();
 
-    // The long timeout is for a busy machine.
-    let url = format!("{}?limit=60s", postgres.url());
-    let web_server = async || {
-        let provider = web::provider::Provider::discover(site(), issuer, "shop", "secret");
-        let provider = provider.await.unwrap();
-        let store = store_url::open(&url).await.unwrap();
-        TestApp::new(store, |sessions| web::app(sessions, provider))
-    };
-    let bff_server = async || {
-        let provider = bff::provider::Provider::discover(site(), issuer, "shop", "secret");
-        let provider = provider.await.unwrap();
-        let store = store_url::open(&url).await.unwrap();
-        TestApp::new(store, |sessions| bff::app(sessions, provider).unwrap())
+    let web = || web_server(&postgres, &stand_in.issuer);
+    play(&[web().await, web().await], &stand_in).await;
+
+    let bff = || bff_server(&postgres, &stand_in.issuer);
+    play(&[bff().await, bff().await], &stand_in).await;
+}
+
+#[tokio::test]
+async fn a_back_channel_logout_ends_one_session_and_no_later_one() {
+    let postgres = PostgresServer::start(&["fsync=off"]);
+    let provider = StandIn::start().await;
+    let web = || web_server(&postgres, &provider.issuer);
+    let servers = [web().await, web().await];
+
+    let (laptop, tablet) = (servers[0].client(), servers[1].client());
+    provider.sign_in(&laptop, json!({ "sid": "1" })).await;
+    provider.sign_in(&tablet, json!({ "sid": "2" })).await;
+
+    let now = servers[0].sessions().now().as_millis() / 1000;
+    let form = provider.key.logout_form(&provider.issuer, "shop", "1", now);
+    let send = async |index: usize| {
+        let logout = Request::post("/back-channel-logout").body(Body::from(form.clone()));
+        let reply = servers[index % 2].client().request(logout.unwrap()).await;
+        reply.status().as_u16()
     };
 
-    play(&[web_server().await, web_server().await], &stand_in).await;
-    play(&[bff_server().await, bff_server().await], &stand_in).await;
+    let mut statuses = join_all((0..8).map(send)).await;
+    statuses.retain(|status| *status != 400);
+    statuses.dedup();
+    assert_eq!(statuses, [200]);
+    assert_eq!(laptop.get("/account").await.status(), 401);
+    assert_eq!(tablet.get("/account").await.status(), 200);
+
+    provider.sign_in(&laptop, json!({ "sid": "3" })).await;
+    assert_eq!(send(0).await, 400);
+    assert_eq!(laptop.get("/account").await.status(), 200);
+}
+
+async fn web_server(postgres: &PostgresServer, issuer: &str) -> TestApp {
+    let site = Site::new(SITE).unwrap();
+    let provider = web::provider::Provider::discover(site, issuer, "shop", "secret");
+    let provider = provider.await.unwrap();
+    let store = store_url::open(&url_of(postgres)).await.unwrap();
+    TestApp::new(store, |sessions| web::app(sessions, provider))
+}
+
+async fn bff_server(postgres: &PostgresServer, issuer: &str) -> TestApp {
+    let site = Site::new(SITE).unwrap();
+    let provider = bff::provider::Provider::discover(site, issuer, "shop", "secret");
+    let provider = provider.await.unwrap();
+    let store = store_url::open(&url_of(postgres)).await.unwrap();
+    TestApp::new(store, |sessions| bff::app(sessions, provider).unwrap())
+}
+
+/// The long timeout is for a busy machine.
+fn url_of(postgres: &PostgresServer) -> String {
+    format!("{}?limit=60s", postgres.url())
 }
 
 async fn play(servers: &[TestApp; 2], provider: &StandIn) {
