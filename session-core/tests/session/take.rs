@@ -99,6 +99,29 @@ async fn a_thousand_callers_behind_an_update_do_not_wait_for_each_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_thousand_callers_amid_a_stream_of_updates_write_once() {
+    let world = World::new();
+    let jar = world.visitor_with("n", 1).await;
+    world.store.set_round_trip(ROUND_TRIP / 4);
+    world.store.calls();
+
+    // Three tabs, so that one is always waiting for its turn.
+    let updates = join_all((0..3).map(async |_| {
+        let session = world.request(&jar);
+        for _ in 0..10 {
+            session.update("other", |_| 1).await.unwrap();
+        }
+    }));
+    let takes = join_all((0..1000).map(async |_| world.request(&jar).take(N).await));
+    let (_, taken) = join(updates, takes).await;
+    assert_eq!(values(taken), [1]);
+
+    let mut calls = world.store.calls();
+    calls.retain(|verb| *verb == Verb::Apply);
+    assert_eq!(calls.len(), 30 + 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_to_other_entries_fail_nobody() {
     let world = World::new();
     let other_server = world.restarted(|builder| builder);

@@ -77,13 +77,15 @@ impl SessionHandle {
                 return Ok(None);
             };
 
+            let mut is_outdated = false;
             if turn.is_none() {
                 let next = self.update_turn(id).await?;
-                turn = (!next.had_to_wait() || attempt >= TURNS_PASSED).then_some(next);
+                is_outdated = next.had_to_wait();
+                turn = (!is_outdated || attempt >= TURNS_PASSED).then_some(next);
             }
 
             let removal = Change::new().remove(name.clone());
-            if turn.is_some() && self.try_guarded(live, removal, attempt).await? {
+            if !is_outdated && self.try_guarded(live, removal, attempt).await? {
                 return Ok(Some(text));
             }
             self.reload().await?;
