@@ -25,7 +25,14 @@ async fn impersonation_shows_a_banner_on_every_page_and_ends_with_one_click() {
     let tab = chromium.visit(&server.base).await;
     sign_in(&tab, &server, "bob", "builder").await;
     fits(&tab, "support").await;
-    tab.click("form[action='/support/act'] button").await;
+
+    // A double click sends one request.
+    let twice = r#"const dropped = [];
+        addEventListener("submit", event => dropped.push(event.defaultPrevented));
+        for (const _ of [1, 2]) document.querySelector("[action='/support/act'] button").click();
+        dropped.join()"#;
+    tab.shows("document.readyState === 'complete'").await;
+    assert_eq!(tab.text(twice).await, "false,true");
     is_signed_in(&tab, "alice").await;
     tab.click(ADD_ASSAM).await;
     tab.shows("document.querySelector('#total') !== null").await;
