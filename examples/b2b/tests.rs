@@ -97,7 +97,12 @@ fn actions(page: &str, prefix: &str) -> Vec<String> {
 async fn successes(browser: &TestClient, path: &str, form: &[(&str, &str)], next: &str) -> usize {
     let mut replies = join_all((0..8).map(|_| browser.post(path, &form))).await;
     for reply in &replies {
-        assert!(!reply.status().is_server_error(), "{reply:?}");
+        // For the moment in which a session changes its password, its other requests get 503.
+        let is_changing = path == "/password" && reply.status() == 503;
+        assert!(
+            is_changing || !reply.status().is_server_error(),
+            "{reply:?}"
+        );
     }
 
     replies.retain(|reply| reply.location() == next);

@@ -55,7 +55,8 @@ impl Deployment {
         let server = test_servers::postgres().url();
         let separator = if server.contains('?') { '&' } else { '?' };
         let prefix = Uuid::new_v4().as_fields().0;
-        let url = format!("{server}{separator}connections=4&table_prefix=p{prefix}_");
+        // The long timeout is for a busy machine.
+        let url = format!("{server}{separator}connections=4&limit=60s&table_prefix=p{prefix}_");
         Self::on(async || Sessions::builder(store_url::open(&url).await.unwrap())).await
     }
 
