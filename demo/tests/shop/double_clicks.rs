@@ -1,6 +1,7 @@
-//! Forms that are sent eight times at once. `shared_storage` runs these on two servers.
+//! Requests that are sent eight times at once. `shared_storage` runs these on two servers.
 
 use futures_util::future::join_all;
+use reqwest::Response;
 use serde_json::{Value, json};
 
 use crate::support::{Client, Server};
@@ -86,6 +87,41 @@ pub(crate) async fn other_forms_count_once(browser: &Browser) {
 
     click(browser, "/sign-out", "").await;
     assert_eq!(client.cookie(), None);
+}
+
+pub(crate) async fn api_calls_count_once(browser: &Browser) {
+    let [client, _] = browser;
+    let clients = || browser.iter().cycle().take(CLICKS);
+    // There is no cookie to copy yet.
+    let phone = client.copy();
+    client.sign_in("alice").await;
+
+    phone.sign_in("alice").await;
+    let id = phone.id().await.unwrap();
+    let responses = join_all(clients().map(|client| client.sign_out_device(&id))).await;
+    assert_one_success(&responses);
+    assert_eq!(phone.subject().await, None);
+
+    phone.sign_in("alice").await;
+    let responses = join_all(clients().map(|client| client.call("/api/sign-out-others"))).await;
+    assert_one_success(&responses);
+    assert_eq!(phone.subject().await, None);
+    assert_eq!(client.subject().await.as_deref(), Some("alice"));
+
+    phone.sign_in("alice").await;
+    join_all(clients().map(Client::sign_out)).await;
+    assert_eq!(client.subject().await, None);
+    assert_eq!(phone.subject().await.as_deref(), Some("alice"));
+}
+
+#[track_caller]
+fn assert_one_success(responses: &[Response]) {
+    let mut statuses = Vec::from_iter(responses.iter().map(Response::status));
+    statuses.retain(|status| !status.is_client_error());
+    assert!(
+        matches!(statuses[..], [status] if status.is_success()),
+        "{statuses:?}"
+    );
 }
 
 #[tokio::test]

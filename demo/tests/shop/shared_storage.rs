@@ -61,6 +61,7 @@ async fn two_servers_share(kind: Kind) {
     a_new_secret_and_then_a_5xx(&site).await;
     double_clicks::each_cart_is_ordered_once(&site.client().into()).await;
     double_clicks::other_forms_count_once(&site.client().into()).await;
+    double_clicks::api_calls_count_once(&site.client().into()).await;
     the_store_is_killed(&mut site).await;
     the_store_hangs(&mut site).await;
 }
