@@ -97,7 +97,7 @@ fn actions(page: &str, prefix: &str) -> Vec<String> {
 async fn successes(browser: &TestClient, path: &str, form: &[(&str, &str)], next: &str) -> usize {
     let mut replies = join_all((0..8).map(|_| browser.post(path, &form))).await;
     for reply in &replies {
-        // For the moment in which a session changes its password, its other requests get 503.
+        // While one request changes the password, the session's other requests can get 503.
         let is_changing = path == "/password" && reply.status() == 503;
         assert!(
             is_changing || !reply.status().is_server_error(),

@@ -213,7 +213,7 @@ impl Browser {
             location.is_some_and(|url| url.to_str().unwrap().split('?').next() == Some(page))
         };
         let statuses = sorted_statuses(&replies);
-        // For the moment in which a session changes its password, its other requests get 503.
+        // While one request changes the password, the session's other requests can get 503.
         let is_expected = |status: &u16| *status < 500 || (path == "/password" && *status == 503);
         assert!(statuses.iter().all(is_expected), "{path}: {statuses:?}");
         assert_eq!(

@@ -56,7 +56,7 @@ async fn replay(browser: &mut Browser, path: &str, body: &Value) {
 fn assert_one_success(path: &str, replies: &[Reply]) {
     let statuses: Vec<_> = replies.iter().map(|reply| reply.status).collect();
 
-    // For the moment in which a session changes its user's stamp, its other requests get 503.
+    // While one request changes the user's stamp, the session's other requests can get 503.
     let is_removal = path.ends_with("/remove");
     let is_refusal = |status: &u16| (400..500).contains(status) || (is_removal && *status == 503);
     assert!(
