@@ -29,7 +29,8 @@ async fn a_back_channel_logout_ends_one_session_and_no_later_one() {
     let web = || web_server(&postgres, &provider.issuer);
     let servers = [web().await, web().await];
 
-    let (laptop, tablet) = (servers[0].client(), servers[1].client());
+    let laptop = servers[0].client();
+    let tablet = servers[1].client();
     provider.sign_in(&laptop, json!({ "sid": "1" })).await;
     provider.sign_in(&tablet, json!({ "sid": "2" })).await;
 

@@ -208,12 +208,9 @@ async fn a_tab_that_keeps_writing_does_not_prevent_an_impersonation() {
     world.store.set_round_trip(Duration::from_millis(20));
 
     // Several writes land between any load and the next change.
-    let writes = (0..400).map(|number| {
-        let (writer, mut tab) = (&writer, tab.clone());
-        async move {
-            sleep(Duration::from_millis(number.into())).await;
-            writer.write(&mut tab, "n", number).await;
-        }
+    let writes = (0..400).map(async |number: u32| {
+        sleep(Duration::from_millis(number.into())).await;
+        writer.write(&mut tab.clone(), "n", number).await;
     });
     let act = async {
         sleep(Duration::from_millis(50)).await;
