@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use crate::error::{config, unavailable};
 use crate::member::Event;
-use crate::net::{NodeName, RefusalCounts, Security};
+use crate::net::{NodeName, Port, RefusalCounts, Security};
 use crate::node::{AckPolicy, Acknowledgements, MemberStatus, Node, Obstacle, WriteAck};
 use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaError, Usage, Written};
 
@@ -38,6 +38,8 @@ pub(crate) struct Shared {
     pub(crate) acknowledgements: Acknowledgements,
     /// The node's tasks, which stop when this is dropped.
     pub(crate) _tasks: JoinSet<()>,
+    /// They stop a moment later, on other threads. The next node may need the port before that.
+    pub(crate) _port: Port,
 }
 
 impl ClusterStore {

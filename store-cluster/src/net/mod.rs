@@ -33,7 +33,7 @@ pub(crate) use link::Reachability;
 pub(crate) use mesh::{LocalNode, MAX_NODES, Mesh, MeshHandler};
 pub(crate) use peer::{MAX_NAME, NodeName, Peer};
 pub(crate) use search::Search;
-pub(crate) use stream::listen;
+pub(crate) use stream::{Port, listen};
 pub(crate) use uptime::{Uptime, ticks};
 
 #[cfg(test)]

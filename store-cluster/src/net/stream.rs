@@ -1,11 +1,14 @@
 //! Opening and securing connections.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::credentials::Security;
@@ -25,7 +28,7 @@ pub(crate) type Stream = Box<dyn Duplex>;
 
 /// A port on which connections arrive.
 pub(crate) enum Listener {
-    Tcp(TcpListener),
+    Tcp(Port),
     #[cfg(test)]
     Simulated(network::Listener),
 }
@@ -33,17 +36,26 @@ pub(crate) enum Listener {
 impl Listener {
     pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
         match self {
-            Self::Tcp(listener) => listener.local_addr(),
+            Self::Tcp(port) => port.local_addr(),
             #[cfg(test)]
             Self::Simulated(listener) => Ok(listener.addr),
+        }
+    }
+
+    /// Returns a handle that closes the port when it is dropped.
+    pub(crate) fn port(&self) -> Port {
+        match self {
+            Self::Tcp(port) => Port(Arc::clone(&port.0)),
+            #[cfg(test)]
+            Self::Simulated(_) => Port(Arc::default()),
         }
     }
 
     /// Waits for the next connection, and returns it with the address of its other end.
     pub(super) async fn accept(&mut self) -> io::Result<(Stream, SocketAddr)> {
         match self {
-            Self::Tcp(listener) => {
-                let (tcp, addr) = listener.accept().await?;
+            Self::Tcp(port) => {
+                let (tcp, addr) = poll_fn(|context| port.poll_accept(context)).await?;
                 // This fails only for a connection that is broken, as its first read will show.
                 let _ = tcp.set_nodelay(true);
                 Ok((Box::new(tcp), addr))
@@ -55,6 +67,33 @@ impl Listener {
                 Ok((Box::new(socket), addr))
             }
         }
+    }
+}
+
+/// A handle to a listening socket. Dropping any handle closes the socket at once.
+pub(crate) struct Port(Arc<Mutex<Option<TcpListener>>>);
+
+impl Port {
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        let listener = self.0.lock();
+        listener
+            .as_ref()
+            .ok_or(io::ErrorKind::NotConnected)?
+            .local_addr()
+    }
+
+    fn poll_accept(&self, context: &mut Context<'_>) -> Poll<io::Result<(TcpStream, SocketAddr)>> {
+        match &*self.0.lock() {
+            Some(listener) => listener.poll_accept(context),
+            // The node has stopped, and this task is being aborted.
+            None => Poll::Pending,
+        }
+    }
+}
+
+impl Drop for Port {
+    fn drop(&mut self) {
+        *self.0.lock() = None;
     }
 }
 
@@ -84,7 +123,8 @@ pub(crate) fn listen(addr: SocketAddr) -> io::Result<Listener> {
         io::Error::new(error.kind(), format!("cannot listen on {addr}: {error}"))
     })?;
     // Accepted connections inherit the size of the buffer.
-    socket.listen(BACKLOG).map(Listener::Tcp)
+    let listener = socket.listen(BACKLOG)?;
+    Ok(Listener::Tcp(Port(Arc::new(Mutex::new(Some(listener))))))
 }
 
 /// Connects to `addr`.

@@ -4,3 +4,4 @@
 
 mod lost_node;
 mod outages;
+mod threads;
