@@ -58,7 +58,7 @@ impl Usage {
 pub(crate) struct Table {
     rows: Rows,
     usage: Usage,
-    /// The number of rows that were looked at to find the sessions of a subject.
+    /// The number of rows that `after` and `of_subject` have looked at.
     #[cfg(test)]
     pub(crate) steps: std::cell::Cell<usize>,
 }
@@ -97,7 +97,20 @@ impl Table {
     ) -> impl Iterator<Item = (SessionId, &Row)> {
         let first = after.unwrap_or(SessionId::from_bytes([0; 16]));
         let rows = self.rows.from(first);
+        #[cfg(test)]
+        let rows = rows.inspect(|_| self.steps.update(|steps| steps + 1));
         rows.skip_while(move |(id, _)| Some(*id) == after)
+    }
+
+    /// Returns all rows: those after `after`, and then those up to it.
+    pub(crate) fn wrapping_after(
+        &self,
+        after: Option<SessionId>,
+    ) -> impl Iterator<Item = (SessionId, &Row)> {
+        let rest = self
+            .after(None)
+            .take_while(move |(id, _)| Some(*id) <= after);
+        self.after(after).chain(rest)
     }
 
     /// Returns the rows of a shard.

@@ -6,9 +6,9 @@ use session_core::store::record::EntryName;
 use session_core::store::{Change, NewRecord, Remember, SessionId, Subject};
 use session_core::{JsonText, Timeouts};
 
-use super::support::{NOW, change, create, hash, link, pair, replica, talk};
+use super::support::{NOW, after, change, create, hash, link, pair, replica, talk};
 use crate::replica::horizon::BEYOND_HORIZON;
-use crate::replica::{Effects, LookedUp, Now, Presence, Replica, ReplicaOptions};
+use crate::replica::{Effects, LookedUp, Presence, Replica, ReplicaOptions};
 use crate::state::{Incarnation, Live, State};
 
 /// Closes the link, and makes `one` stop waiting for `other`.
@@ -26,14 +26,6 @@ fn returns(one: &mut Replica, other: &mut Replica) {
     other.ring.drop_until(other.last_seq());
     link(one, other);
     talk(one, other);
-}
-
-fn after(seconds: u64) -> Now {
-    let passed = Duration::from_secs(seconds);
-    Now {
-        wall: NOW.wall + passed,
-        uptime: NOW.uptime + passed,
-    }
 }
 
 fn set(name: &str) -> Change {

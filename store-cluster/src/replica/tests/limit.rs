@@ -273,7 +273,7 @@ fn steps_of_joining(sessions: u16) -> usize {
 
     link(&mut donor, &mut new);
     talk(&mut donor, &mut new);
-    new.tick(NOW, &mut Effects::new());
+    new.enforce_limits(NOW, &mut Effects::new());
     assert_eq!(live(&new), usize::from(sessions));
     new.table.steps.get()
 }

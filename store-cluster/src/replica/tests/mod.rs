@@ -1,5 +1,6 @@
 //! Tests of single replicas, and of a few whose frames the test transports.
 
+mod capacity;
 mod frames;
 mod horizon;
 mod joining;

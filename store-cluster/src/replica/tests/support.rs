@@ -15,6 +15,14 @@ pub(super) const NOW: Now = Now {
     uptime: Duration::from_secs(1),
 };
 
+pub(super) fn after(seconds: u64) -> Now {
+    let passed = Duration::from_secs(seconds);
+    Now {
+        wall: NOW.wall + passed,
+        uptime: NOW.uptime + passed,
+    }
+}
+
 /// Creates a replica without peers, which is ready.
 pub(super) fn replica(name: u64) -> Replica {
     let mut replica = Replica::new(ReplicaOptions::new(Incarnation(name)));
