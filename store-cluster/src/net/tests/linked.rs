@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use super::authority::{Authority, security};
 use super::node::{Node, Seen, any_port, eventually, linked};
+use crate::net::connection::{self, Established, IDLE_TIMEOUT};
 use crate::net::frame::{self, FrameReader, kind};
 use crate::net::handshake::Channel;
-use crate::net::{Credentials, Reachability, Security, stream};
-use crate::wire::MAX_FRAME;
+use crate::net::{Credentials, MeshHandler, Reachability, Security, stream};
+use crate::wire::{MAX_FRAME, Protocol};
 use bytes::Bytes;
+use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
@@ -156,6 +158,39 @@ async fn a_connection_without_other_traffic_carries_pings() {
         kinds.push(frame.expect("the node has closed the connection").kind);
     }
     assert_eq!(kinds, [kind::HANDSHAKE, kind::PING, kind::PING, kind::PING]);
+}
+
+/// Otherwise a slow node would send no pings while it receives a sync, and read no changes while it
+/// sends one.
+#[tokio::test]
+async fn reading_and_writing_take_turns_during_a_sync() {
+    let node = Node::start(Security::Plaintext);
+    let other = Node::start(Security::Plaintext);
+    let (near, mut far) = tokio::io::duplex(1 << 20);
+    let mut chunk = Vec::new();
+    frame::append(&mut chunk, 16, &[0; 4_000]);
+
+    far.write_all(&chunk.repeat(100)).await.unwrap();
+    for _ in 0..100 {
+        node.sends_bytes(other.incarnation(), chunk.clone());
+    }
+
+    let link = node.mesh.link_to(other.addr).unwrap();
+    let handler = Arc::clone(&node.handler) as Arc<dyn MeshHandler>;
+    let established = Established {
+        frames: FrameReader::new(Box::new(near), IDLE_TIMEOUT),
+        peer: other.mesh.peer(),
+        channel: Channel::Data,
+        protocol: Protocol::OURS,
+    };
+    // This polls the connection once.
+    connection::serve(&link, &node.mesh, &handler, established).now_or_never();
+
+    let is_frame = |seen: &&Seen| matches!(seen, Seen::Frame(..));
+    let read = node.seen().iter().filter(is_frame).count();
+    let written = *node.handler.filled.lock();
+    assert!((1..20).contains(&read), "{read} frames were read");
+    assert!((1..20).contains(&written), "{written} frames were written");
 }
 
 #[tokio::test]
