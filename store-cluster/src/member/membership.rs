@@ -201,7 +201,12 @@ impl Membership {
     /// Performs the actions that the protocol has requested.
     fn perform(&mut self) {
         while let Some((to, datagram)) = self.runtime.to_send() {
-            self.mesh.send(to.peer.addr, datagram);
+            // The protocol takes a node that is gone for one that is down, and would call it for a
+            // day. If it restarts, it needs that call only while no seed can lead it here.
+            let is_gone = self.roster.lock().presence(&to.peer) == Presence::Gone;
+            if !is_gone || !self.has_live_seed() {
+                self.mesh.send(to.peer.addr, datagram);
+            }
         }
         while let Some((after, timer)) = self.runtime.to_schedule() {
             self.timers.push(sleep(after).map(|()| timer).boxed());
@@ -209,6 +214,14 @@ impl Membership {
         while let Some(notification) = self.runtime.to_notify() {
             tracing::debug!(?notification, "membership protocol");
         }
+    }
+
+    /// Returns true if this node is linked with a seed, is one itself, or needs none.
+    fn has_live_seed(&self) -> bool {
+        let own = self.mesh.local.peer.addr;
+        let is_live =
+            |seed| seed == own || matches!(self.mesh.reachability(seed), Reachability::Linked(_));
+        self.seeds.are_only(own) || self.seeds.addrs().into_iter().any(is_live)
     }
 
     /// Updates the roster, the links and the protocol's configuration from the protocol's list of

@@ -12,6 +12,7 @@
 mod browsing;
 mod checks;
 mod events;
+mod leaving;
 mod losses;
 pub(crate) mod network;
 mod users;
