@@ -10,9 +10,11 @@ use std::time::Duration;
 
 use session_core::adapter::Presented;
 use session_core::adapter::bridge::{Entries, Expiry, Mirror, Settings};
-use session_core::{ProviderSession, SessionHandle, Sessions, Timeouts};
+use session_core::{Adoption, ProviderSession, SessionHandle, Sessions, Timeouts};
 use store_memory::MemoryStore;
 use test_example::{Db, User};
+use test_intercept::{Fault, Intercept, Script, Verb};
+use tokio::time::sleep;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
 
@@ -78,6 +80,68 @@ async fn a_long_life_with_the_default_idle_timeout_is_reported() {
         set(month);
         Log::assert_one_line("`with_idle`");
     }
+}
+
+/// Signs out during an outage, with a well-formed cookie that anybody can make up.
+async fn fail_to_sign_out(sessions: &Sessions) {
+    let session = sessions.open(sessions.read([[b'A'; 54].as_slice()]));
+    session.sign_out().await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sign_out_that_is_given_up_is_reported() {
+    Log::capture();
+    let store = Intercept::new(MemoryStore::new(), Script::default());
+    let builder = || Sessions::builder(store.clone()).upkeep(None);
+    let sessions = builder().build();
+
+    store.fail(Verb::Load, Fault::Refused);
+    fail_to_sign_out(&sessions).await;
+    sleep(HOUR).await;
+    assert!(!Log::take().contains("given up"));
+
+    store.fail_all(&Verb::ALL, Fault::Refused);
+    fail_to_sign_out(&sessions).await;
+    sleep(HOUR).await;
+    assert!(Log::take().contains("has not recovered in time"));
+
+    let adoption = Adoption::new(HOUR, async |_| Err("down".into()));
+    let legacy = Presented::nothing().with_adoptable(&adoption, [b"old".as_slice()]);
+    sessions.open(legacy).sign_out().await.unwrap_err();
+    assert!(Log::take().contains("only a legacy cookie"));
+
+    fail_to_sign_out(&builder().background_writes(false).build()).await;
+    assert!(Log::take().contains("background writes are off"));
+
+    fail_to_sign_out(&sessions).await;
+    drop(sessions);
+    sleep(HOUR).await;
+    Log::assert_one_line("shutting down");
+}
+
+#[tokio::test(start_paused = true)]
+async fn forged_sign_outs_fill_neither_the_memory_nor_the_log() {
+    Log::capture();
+    let store = Intercept::new(MemoryStore::new(), Script::default());
+    let sessions = Sessions::builder(store.clone()).upkeep(None).build();
+
+    store.fail_all(&Verb::ALL, Fault::Refused);
+    for _ in 0..10_200 {
+        fail_to_sign_out(&sessions).await;
+    }
+    assert_eq!(Log::take().matches("too many are waiting").count(), 100);
+
+    store.heal();
+    store.calls();
+    sleep(HOUR).await;
+    assert_eq!(store.calls().len(), 10_000);
+
+    // There is room again, both to wait and in the log.
+    store.fail_all(&Verb::ALL, Fault::Refused);
+    fail_to_sign_out(&sessions).await;
+    sleep(HOUR).await;
+    let log = Log::take();
+    assert!(log.contains("in time") && log.ends_with("201\n"), "{log:?}");
 }
 
 #[tokio::test]

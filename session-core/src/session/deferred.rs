@@ -76,6 +76,11 @@ impl Deferred {
         }
     }
 
+    /// Returns whether anything may go on after a response, on whichever store.
+    pub(crate) fn is_allowed(&self) -> bool {
+        self.is_chosen.unwrap_or(!self.is_off)
+    }
+
     /// Starts `work` and returns, or waits for it if there are too many tasks. If the same task is
     /// running already, `work` is dropped.
     pub(crate) async fn start(&self, task: Task, work: BoxFuture<'static, ()>) {

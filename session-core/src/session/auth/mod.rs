@@ -26,5 +26,7 @@ pub(super) mod notices;
 pub(super) mod own_sign_in;
 pub(super) mod previous;
 pub(super) mod resubmit;
+pub(super) mod retry_limits;
 pub(super) mod sign_in_options;
+pub(super) mod sign_out_retry;
 pub(super) mod twin;

@@ -3,19 +3,16 @@
 use futures_util::future::join;
 
 use super::keep::Keep;
-use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::State;
 use crate::session::request::verdict::Verdict;
-use crate::session::stored::end::RevokePlan;
+use crate::session::stored::end::{Leaving, RevokePlan};
 use crate::session::stored::entry::within_size;
-use crate::session::stored::link::ChildLink;
 use crate::session::stored::live::Live;
-use crate::session::stored::reserved::{self, PARENT};
-use crate::store::record::{Record, SecretState, SecretVerdict};
+use crate::store::record::{SecretState, SecretVerdict};
 use crate::store::{Change, Consistency, ErrorKind, LoadOutcome};
 
 /// # Sign out
@@ -41,7 +38,9 @@ impl SessionHandle {
     /// [`SessionError::CrossOrigin`] for a prefetch, which signs nobody out and leaves the cookie.
     ///
     /// The store's failure: the session may still be live on the server, although this client no
-    /// longer has its cookie.
+    /// longer has its cookie. The server then retries for ten minutes, unless
+    /// [`background_writes`](crate::SessionsBuilder::background_writes) are off. A client with an
+    /// access token, or with a token of [`run`](crate::Sessions::run), has to retry by itself.
     #[doc(alias = "destroy")]
     #[doc(alias = "flush")]
     #[doc(alias = "purge")]
@@ -91,14 +90,15 @@ impl SessionHandle {
             let keep = if is_impersonating { Keep::None } else { keep };
 
             // The client loses its cookie even if the session could not be loaded.
-            let known = session.leave_session(&keep);
-            loaded?;
+            let leaving = session.leave_session(&keep);
+            loaded.inspect_err(|_| session.retry_load())?;
 
-            if let Some((id, record)) = known {
-                session
-                    .end_with_impersonator(id, &record, is_impersonating)
-                    .await?;
+            if let Some(leaving) = leaving {
+                let ended = session.sessions().end_with_impersonator(&leaving).await;
+                ended.inspect_err(|error| session.retry_end(&leaving, error))?;
                 session.state(|state| state.orphaned = None);
+            } else if session.state(|state| state.verdict == Verdict::Uncertain) {
+                session.retry_load();
             }
             session.end_unknown().await?;
 
@@ -113,19 +113,19 @@ impl SessionHandle {
 
     /// Signs the request out, with the entries to `keep` as its pending edits. Returns the session
     /// that is yet to be ended in the store.
-    fn leave_session(&self, keep: &Keep) -> Option<(SessionId, Record)> {
+    fn leave_session(&self, keep: &Keep) -> Option<Leaving> {
         let max = self.sessions().shared.visitor_bytes;
         self.state(|state| {
-            let live = state.live().map(|live| (live.id, live.record.clone()));
+            let leaving = Leaving::of(state.live(), state.orphaned.clone());
             let kept = within_size(keep.of(state.entries()), max);
 
             // Kept until the store has ended it, so that a second call can try again.
-            state.orphaned = live.or(state.orphaned.take());
+            state.orphaned = leaving.clone().map(|leaving| (leaving.id, leaving.record));
             state.mark_signed_out();
             state.pending = kept
                 .into_iter()
                 .fold(Change::new(), |change, (name, text)| change.set(name, text));
-            state.orphaned.clone()
+            leaving
         })
     }
 
@@ -150,33 +150,6 @@ impl SessionHandle {
                 Ok(_) | Err(_) => {}
             }
         }
-        Ok(())
-    }
-
-    /// Ends a session. If it is an impersonation, the impersonator's own session ends too: whoever
-    /// signs out may leave the browser to others.
-    async fn end_with_impersonator(
-        &self,
-        id: SessionId,
-        record: &Record,
-        is_impersonating: bool,
-    ) -> Result<(), SessionError> {
-        let sessions = self.sessions();
-        let ended = sessions.end_chain(id, record, EndCause::SignOut).await;
-
-        // An outdated cookie of the impersonation counts as well, because the response with the
-        // new one may have been lost.
-        if let Some(link) = reserved::read::<ChildLink>(record, PARENT)
-            && link.actor.is_some()
-            && let Some(own) = sessions.find_unchecked(link.parent).await?
-            && (is_impersonating || link.is_confirmed_by(&own, id))
-        {
-            sessions
-                .end_chain(link.parent, &own, EndCause::SignOut)
-                .await?;
-        }
-
-        ended?;
         Ok(())
     }
 

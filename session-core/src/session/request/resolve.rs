@@ -263,7 +263,7 @@ impl Sessions {
 
             for (id, record) in reused {
                 // A late request is no sign of theft: its cookie may have been valid on arrival.
-                if !is_late {
+                if !is_late && !presented.is_retry {
                     Box::pin(self.reused(id, &record)).await?;
                 }
                 refusals.orphaned = Some((id, record));

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, join3};
 
-use super::link::children_of;
-use super::reserved::{CODE, IMPERSONATION, VIEWS};
+use super::link::{ChildLink, children_of};
+use super::live::Live;
+use super::reserved::{self, CODE, IMPERSONATION, PARENT, VIEWS};
 use super::retry::{self, Attempts};
 use crate::id::SessionId;
 use crate::name::{EntryName, Subject};
@@ -30,6 +31,37 @@ pub(crate) struct RevokePlan<'a> {
     /// The period in which legacy sessions can still be adopted: see
     /// `adoption/`. `None` if none are, or if that could not be read.
     legacy_lifetime: Option<Duration>,
+}
+
+/// The session that a request signs out, after the gate has recognised its credential.
+#[derive(Clone)]
+pub(crate) struct Leaving {
+    pub(crate) id: SessionId,
+    pub(crate) record: Record,
+    /// `true` if the request was let in as an impersonation.
+    pub(crate) is_impersonating: bool,
+}
+
+impl Leaving {
+    /// Selects the request's session, or else the one for which it has an outdated credential.
+    pub(crate) fn of(live: Option<&Live>, orphaned: Option<(SessionId, Record)>) -> Option<Self> {
+        let (id, record) = live
+            .map(|live| (live.id, live.record.clone()))
+            .or(orphaned)?;
+        Some(Self {
+            id,
+            record,
+            is_impersonating: live.is_some_and(|live| live.actor().is_some()),
+        })
+    }
+
+    /// Returns a copy without the application's entries, which is small enough to keep.
+    pub(crate) fn without_entries(&self) -> Self {
+        Self {
+            record: self.record.summary(),
+            ..*self
+        }
+    }
 }
 
 impl Sessions {
@@ -99,7 +131,7 @@ impl Sessions {
     /// Returns `true` if a call that ends sessions is repeated after this error. Ending is final,
     /// so a call whose outcome is unknown can safely be repeated. But an eventually consistent
     /// store has applied it and spreads it on its own: a second call would only wait again.
-    pub(super) fn repeats_end(&self, error: &StoreError) -> bool {
+    pub(crate) fn repeats_end(&self, error: &StoreError) -> bool {
         let facts = self.store().facts();
         // Where several stores are used as one, the one that failed may not spread anything.
         error.applied() == Applied::Unknown
@@ -146,6 +178,25 @@ impl Sessions {
             }
             None => self.end(id, cause, Some(record)).await,
         }
+    }
+
+    /// Signs a session out. If it is an impersonation, the impersonator's own session ends too:
+    /// whoever signs out may leave the browser to others.
+    pub(crate) async fn end_with_impersonator(&self, leaving: &Leaving) -> Result<(), StoreError> {
+        let Leaving { id, record, .. } = leaving;
+        let ended = self.end_chain(*id, record, EndCause::SignOut).await;
+
+        // An outdated cookie of the impersonation counts as well, because the response with the
+        // new one may have been lost.
+        if let Some(link) = reserved::read::<ChildLink>(record, PARENT)
+            && link.actor.is_some()
+            && let Some(own) = self.find_unchecked(link.parent).await?
+            && (leaving.is_impersonating || link.is_confirmed_by(&own, *id))
+        {
+            self.end_chain(link.parent, &own, EndCause::SignOut).await?;
+        }
+
+        ended.map(drop)
     }
 
     /// Ends a session that a newer cookie of the same client has replaced, as

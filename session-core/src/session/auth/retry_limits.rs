@@ -1,0 +1,96 @@
+//! The bounds on the retries of failed sign-outs: see `sign_out_retry.rs`.
+//!
+//! In an outage, nothing tells a forged cookie from a real one. So anybody can cause retries, and
+//! their memory, their calls and their lines in the log all need a limit.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+
+use crate::id::SessionId;
+use crate::session::observe::log::TARGET;
+use crate::store::wait::Deadline;
+
+/// The largest number of sign-outs that wait for the store.
+const MAX_WAITING: usize = 10_000;
+/// The largest number that call it at once. A store that recovers has requests to serve, too.
+const MAX_RUNNING: usize = 8;
+/// The largest number of lines in the log for each [`LOG_PERIOD`].
+const MAX_LINES: u32 = 100;
+const LOG_PERIOD: Duration = Duration::from_secs(60);
+
+/// The limits that all retries of an application share.
+#[derive(Debug)]
+pub(crate) struct RetryLimits {
+    waiting: Arc<Semaphore>,
+    running: Semaphore,
+    jitter: AtomicU8,
+    log: Mutex<LogBudget>,
+}
+
+#[derive(Debug, Default)]
+struct LogBudget {
+    lines_left: u32,
+    refills_at: Option<Deadline>,
+    /// The number of sign-outs that were given up, with or without a line.
+    total: u64,
+}
+
+impl RetryLimits {
+    pub(crate) fn new() -> Self {
+        Self {
+            waiting: Arc::new(Semaphore::new(MAX_WAITING)),
+            running: Semaphore::new(MAX_RUNNING),
+            jitter: AtomicU8::new(0),
+            log: Mutex::default(),
+        }
+    }
+
+    /// Returns the permit to wait for the store, unless too many sign-outs do.
+    pub(super) fn try_admit(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.waiting).try_acquire_owned().ok()
+    }
+
+    /// Waits for the permit to call the store. Returns `None` if the deadline passes first.
+    pub(super) async fn turn(&self, deadline: Deadline) -> Option<SemaphorePermit<'_>> {
+        deadline.within(self.running.acquire()).await?.ok()
+    }
+
+    /// Lengthens a pause by up to as much again.
+    pub(super) fn with_jitter(&self, pause: Duration) -> Duration {
+        // Steps of about the golden ratio spread evenly, and let a simulation repeat its story.
+        let share = self.jitter.fetch_add(159, Ordering::Relaxed);
+        pause + pause * u32::from(share) / 256
+    }
+
+    /// Logs a sign-out that is given up, unless the log has just had too many.
+    pub(super) fn log_given_up(&self, session: Option<SessionId>, reason: &str) {
+        let Some(total) = self.log.lock().spend() else {
+            return;
+        };
+
+        tracing::warn!(
+            target: TARGET,
+            session = session.map(tracing::field::display),
+            total,
+            "a failed sign-out was given up, so a copy of its cookie may still work: {reason}"
+        );
+    }
+}
+
+impl LogBudget {
+    /// Counts a sign-out, and returns the total if there is a line left for it.
+    fn spend(&mut self) -> Option<u64> {
+        if self.refills_at.is_none_or(Deadline::has_passed) {
+            self.refills_at = Some(Deadline::after(LOG_PERIOD));
+            self.lines_left = MAX_LINES;
+        }
+
+        self.total += 1;
+        self.lines_left = self.lines_left.checked_sub(1)?;
+        Some(self.total)
+    }
+}
