@@ -304,7 +304,7 @@ impl<'t> Exchange<'t> {
         }
 
         let home = self.transport.home(head);
-        let page = self.transport.error_page(problem, &home, None)?;
+        let page = self.transport.error_page(problem, &home, None, headers)?;
         error_page::describe(headers);
         Some(page)
     }

@@ -213,6 +213,13 @@ impl SessionCookie {
         })
     }
 
+    /// Returns `true` if a response removes this cookie.
+    pub(crate) fn is_removed_by(&self, headers: &HeaderMap) -> bool {
+        let removal = self.removal_for(self.name());
+        let mut cookies = headers.get_all(SET_COOKIE).into_iter();
+        cookies.any(|cookie| Some(cookie) == removal.as_ref())
+    }
+
     /// Returns the `Set-Cookie` header that sets a marker cookie for this time.
     pub(crate) fn marker(&self, marker: Marker, time: Duration) -> Option<HeaderValue> {
         self.companion(marker, "1", time)

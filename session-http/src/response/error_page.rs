@@ -16,6 +16,8 @@ pub struct ErrorPage<'a> {
     problem: Problem,
     sign_in: Option<&'a str>,
     home: &'a str,
+    /// `true` if the response removes the cookie, so that a reload cannot repeat the sign-out.
+    is_signed_out: bool,
 }
 
 /// The look of the page: the system's own font and colours, light or dark.
@@ -123,6 +125,10 @@ impl ErrorPage<'_> {
                 "This needs a protected device",
                 "Sign in again, with a browser that can bind your session to this device.",
             ),
+            "unavailable" | "full" if self.is_signed_out => (
+                "You are signed out in this browser",
+                "Our server has a problem, so your session may not have ended there yet. If somebody else may have used your account, sign in later and sign out everywhere.",
+            ),
             "unavailable" | "full" | "unproven" | "not-refreshed" => (
                 "We will be right back",
                 "This page is not available at the moment. Please try again in a few seconds.",
@@ -181,16 +187,19 @@ fn escaped(text: &str) -> String {
 
 impl Transport {
     /// Returns the page for a problem, unless the application wants the document to stay.
+    /// `headers` are those of the response.
     pub(crate) fn error_page(
         &self,
         problem: Problem,
         home: &str,
         sign_in: Option<&str>,
+        headers: &HeaderMap,
     ) -> Option<String> {
         let page = ErrorPage {
             problem,
             sign_in,
             home,
+            is_signed_out: self.cookie.is_removed_by(headers),
         };
         match &self.error_page {
             Some(own) => own.0(&page),

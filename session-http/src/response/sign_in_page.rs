@@ -341,7 +341,10 @@ impl WayToSignIn {
         );
 
         let address = Some(&*self.address);
-        if let Some(html) = self.transport.error_page(problem, &self.home, address) {
+        let page = self
+            .transport
+            .error_page(problem, &self.home, address, response.headers());
+        if let Some(html) = page {
             error_page::describe(response.headers_mut());
             *response.body_mut() = html;
         }

@@ -4,13 +4,14 @@ use http::{StatusCode, request};
 use hyper::body::Incoming;
 use test_intercept::{Fault, Verb};
 
-use crate::client::{assert_problem, detail, get, post, set_cookies, text, with};
+use crate::client::{assert_problem, cookie, detail, get, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, as_alice, insert_1};
+use crate::world::{Given, as_alice, insert_1, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
         a_browser_gets_a_page_where_an_api_client_gets_a_document,
+        a_failed_sign_out_is_not_told_to_try_again,
         an_empty_user_name_is_called_so,
         the_application_brings_its_own_page,
         a_missing_middleware_gets_a_hint,
@@ -56,6 +57,21 @@ async fn a_browser_gets_a_page_where_an_api_client_gets_a_document(given: Given)
         let down = page(response, 503).await;
         assert!(down.contains("<h1>We will be right back</h1>"), "{down}");
     }
+}
+
+async fn a_failed_sign_out_is_not_told_to_try_again(given: Given) {
+    let world = given.world().await;
+    let alice = world.signed_in("alice").await;
+    let request = || with(post("/"), &alice);
+    world.store.fail_all(&Verb::ALL, Fault::Refused);
+
+    let response = world.play(by_browser(request()), sign_out).await;
+    assert_eq!(cookie(&response).as_deref(), Some("__Host-id="));
+    let shown = page(response, 503).await;
+    assert!(shown.contains("signed out in this browser"), "{shown}");
+    assert!(!shown.contains("try again"), "{shown}");
+
+    assert_problem(world.play(request(), sign_out).await, 503, "unavailable").await;
 }
 
 async fn an_empty_user_name_is_called_so(given: Given) {
