@@ -132,6 +132,8 @@ pub(crate) enum Trouble {
     WorkHeld(u8),
     /// The same, but then that work is lost.
     WorkLost(u8),
+    /// As `Store`, and the server's retry of a sign-out waits for so many further steps.
+    RetryHeld(Fault, u8, u8),
 }
 
 /// A place between two steps of an operation.

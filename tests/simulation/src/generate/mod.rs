@@ -5,6 +5,7 @@
 //! devices, so that they get in each other's way.
 
 mod mail;
+mod retry;
 mod tables;
 
 use fastrand::Rng;
@@ -91,6 +92,9 @@ pub(crate) fn generate(seed: u64) -> Story {
     let mut story = Story { setup, steps };
     if story.setup.has(Feature::Users) {
         generator.weave_mail(&mut story);
+    }
+    if generator.chance(0.3) {
+        generator.weave_retry(&mut story);
     }
     story
 }

@@ -24,6 +24,7 @@ mod program;
 mod races;
 mod request;
 mod resubmit;
+mod retry;
 mod sign_in;
 mod sign_in_as;
 mod sign_out;
@@ -46,12 +47,13 @@ use self::freeze::Freeze;
 use self::hold::Resumed;
 use self::pages::Stream;
 use self::request::{Route, Sent};
+use self::retry::HeldRetry;
 use self::users::Calls;
 use crate::coverage::Played;
 use crate::model::{Checked, CredentialNo, Model, ensure};
 use crate::moves::{Device, Move, Token, name};
 use crate::setup::{Feature, HOUR, Setup};
-use crate::story::{Report, Step, Story, Trouble};
+use crate::story::{Point, Report, Step, Story, Trouble};
 use crate::world::{Backend, HANG, Peer, Server, World, in_simulated_time};
 
 /// The pause between two steps, in which background tasks catch up.
@@ -80,6 +82,7 @@ struct Player<'a> {
     /// The credentials of the requests that are being held.
     in_progress: Vec<Option<CredentialNo>>,
     freeze: Option<Freeze>,
+    retries: Vec<HeldRetry>,
 
     // The current step.
     action: Move,
@@ -119,6 +122,7 @@ impl<'a> Player<'a> {
             script: Vec::new(),
             in_progress: Vec::new(),
             freeze: None,
+            retries: Vec::new(),
             action: Move::Probe,
             sent: None,
             peer: None,
@@ -142,12 +146,14 @@ impl<'a> Player<'a> {
             self.play_next().await?;
         }
         self.thaw().await?;
+        self.release_retries(None).await?;
         self.final_check().await
     }
 
     async fn play_next(&mut self) -> Checked {
         let step = self.script.pop().unwrap();
         self.count_down_freeze().await?;
+        self.release_retries(Some(step.action)).await?;
         let is_eager = self.world.setup.has(Feature::EagerThief);
         // Timeouts would hide a session that has ended too early.
         if is_eager && step.action.lets_time_pass() {
@@ -329,6 +335,10 @@ impl<'a> Player<'a> {
                 self.misconfigure(trouble).await?;
             }
             Some(Trouble::Held(point, _)) => self.prepare_hold(point).await?,
+            Some(Trouble::RetryHeld(fault, good_calls, _)) => {
+                self.prepare_hold(Point::Call(0)).await?;
+                self.world.network.fail(fault, good_calls);
+            }
             Some(trouble @ (Trouble::WorkHeld(steps_left) | Trouble::WorkLost(steps_left))) => {
                 self.begin_freeze(Freeze {
                     steps_left,

@@ -138,6 +138,7 @@ impl Player<'_> {
             seen,
             revoked,
             cookie: issued,
+            removes_cookie: false,
             created: session.filter(|s| *s >= known),
             value: result.ok(),
             outcome,

@@ -67,6 +67,7 @@ pub(super) struct Reply<T> {
     pub(super) revoked: End,
     /// The cookie that the response sets.
     pub(super) cookie: Option<CredentialNo>,
+    pub(super) removes_cookie: bool,
     /// The session of that cookie, if it is a new one. So far, the model takes it for a visitor's.
     pub(super) created: Option<SessionNo>,
     /// The handler's return value.
@@ -334,8 +335,9 @@ impl Player<'_> {
 
         let known = self.model.sessions.len();
         let delivery = self.read_cookies(&exchange.response, presented);
+        let removes_cookie = delivery.credential == Some(None);
         // The response may arrive after a sign-in in another tab.
-        let is_removed = delivery.credential == Some(None) && !self.may_remove_cookie;
+        let is_removed = removes_cookie && !self.may_remove_cookie;
         ensure!(!is_removed, "a cookie is removed without a sign-out");
         let cookie = delivery.credential.flatten();
         let session = cookie.map(|c| self.model.credentials[c].session);
@@ -366,6 +368,7 @@ impl Player<'_> {
             revoked,
             // The cookie for a former one is no new secret.
             cookie: cookie.filter(|c| Some(*c) != presented),
+            removes_cookie,
             created: session.filter(|s| *s >= known),
             value: exchange.value,
             outcome,

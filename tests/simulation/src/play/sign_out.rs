@@ -23,9 +23,13 @@ impl Player<'_> {
 
     pub(super) fn signed_out(&mut self, reply: &Reply<()>, happens: Truth) {
         // An old cookie ends its session, too: a thief may have the newer one.
-        let Some(s) = reply.presented.map(|c| self.model.credentials[c].session) else {
-            return;
-        };
+        if let Some(c) = reply.presented {
+            self.session_signed_out(self.model.credentials[c].session, happens);
+        }
+        self.hold_retry(reply);
+    }
+
+    pub(super) fn session_signed_out(&mut self, s: SessionNo, happens: Truth) {
         if let Kind::Impersonation(staff) = self.model.sessions[s].kind {
             let is_impersonating = self.model.is_live(s).max(Truth::Maybe);
             self.model
