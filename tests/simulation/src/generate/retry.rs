@@ -6,7 +6,16 @@ use crate::story::{Fault, Step, Story, Trouble};
 
 impl Generator {
     pub(super) fn weave_retry(&mut self, story: &mut Story) {
-        let browser = self.browser();
+        // At most other moments, a browser has no session to lose.
+        let steps = story.steps.iter().enumerate();
+        let sign_ins: Vec<_> = steps
+            .filter_map(|(at, step)| Some((at, step.action.cookie_taker()?)))
+            .collect();
+        if sign_ins.is_empty() {
+            return;
+        }
+        let (signed_in_at, browser) = self.pick(&sign_ins);
+
         let action = self.pick(&[
             Move::SignOutUnread(browser),
             Move::SignOutUnread(browser),
@@ -20,7 +29,7 @@ impl Generator {
         let sign_in = Move::SignIn(browser, self.login());
         let next = self.pick(&[sign_in, sign_in, Move::Wait(70), Move::Wait(400)]);
 
-        let at = self.below(story.steps.len());
+        let at = story.steps.len().min(signed_in_at + 1 + self.below(4));
         let steps = [
             Step::new(action, 0, Some(trouble)),
             Step::new(next, 0, None),
