@@ -91,7 +91,7 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
     pub fn within(&self, age: Duration) -> Result<(), Rejection> {
         self.in_person()?;
 
-        let now = self.session.sessions().now();
+        let now = self.session.sessions().now_at_latest();
         if now.since(self.authenticated_at()) <= age {
             Ok(())
         } else {
@@ -109,7 +109,7 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
     pub fn require_factor(&self, factor: &'static str, age: Duration) -> Result<(), Rejection> {
         self.in_person()?;
 
-        let now = self.session.sessions().now();
+        let now = self.session.sessions().now_at_latest();
         match self.identity.factors.get(factor) {
             Some(given_at) if now.since(*given_at) <= age => Ok(()),
             _ => Err(Problem::factor_required(factor).into()),

@@ -190,6 +190,12 @@ impl Tokens {
         let token = self.require_refresh(refresh_token)?;
         let session = self.open(Self::presenting_refresh(token));
 
+        // While the time is in doubt, `verify` might refuse the new token at once, which a client
+        // would take for a sign-out.
+        self.sessions
+            .sync_after_suspend(self.shared.life / 2)
+            .await?;
+
         // Try `claims_from` before the token is spent: a bug in it must not sign the client out.
         self.shared
             .claims
@@ -258,7 +264,7 @@ impl Tokens {
     ///
     /// An [`InvalidToken`] that says what is wrong: for logs, not for the client.
     pub fn verify(&self, access_token: &str) -> Result<AccessToken, InvalidToken> {
-        let now = self.sessions.now();
+        let now = self.sessions.now_at_latest();
         self.shared
             .verifier
             .verify(access_token, now)

@@ -2,6 +2,13 @@
 //!
 //! The *server* here is the store's, such as Redis. Its time is estimated from the tickets that it
 //! issues for sign-ins, so a query for the time asks for a ticket that nobody uses.
+//!
+//! The monotonic clock carries that time forward, but may stop while the machine is suspended. If
+//! the wall clock gains on it, either that has happened, or the wall clock was set, and only the
+//! store can tell which. Until it has, there are two times:
+//!
+//! - [`Sessions::now`] ignores the gain. Whatever is stored, or ends a session, goes by it.
+//! - [`Sessions::now_at_latest`] includes it. It only decides refusals that a client recovers from.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,7 +21,7 @@ use super::observe::log::TARGET;
 use super::sessions::Sessions;
 use crate::store::client::estimate::Estimate;
 use crate::store::wait::{self, Deadline};
-use crate::store::{ClockSource, SessionStore, metadata};
+use crate::store::{ClockSource, ErrorKind, SessionStore, StoreError, metadata};
 use crate::time::{Clock, Timestamp, whole_millis};
 
 /// The clock skew from which a warning is logged.
@@ -24,11 +31,14 @@ const MAX_SKEW: Duration = Duration::from_secs(2);
 /// usually come first.
 const OUTDATED: Duration = Duration::from_secs(10 * 60);
 
-/// The timeout of a query for the store's time.
+/// The timeout of a routine query for the store's time.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// After a store has failed to report its time, requests do not wait for it for this long.
 const BACKOFF: Duration = Duration::from_secs(30);
+
+/// The shortest time between two queries in the background, while none is answered.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The server's time, the round trip and the time since are each rounded down to a millisecond.
 const ROUNDING: Duration = Duration::from_millis(3);
@@ -45,8 +55,17 @@ pub(crate) struct StoreClock {
     lag: AtomicU64,
     /// `true` while the clocks differ by `MAX_SKEW` or more, so that this is logged only once.
     is_skewed: AtomicBool,
-    /// After a failed query, the time until which requests send no other.
+    /// After a failed query, the time until which requests wait for no other.
     backoff: Mutex<Option<Deadline>>,
+    /// The time until which no other query starts in the background.
+    next_retry: Mutex<Option<Deadline>>,
+}
+
+/// The moment at which a call was sent, by both clocks of this machine.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sent {
+    instant: Instant,
+    wall: Timestamp,
 }
 
 /// The moment at which a request arrived.
@@ -68,6 +87,7 @@ impl StoreClock {
             lag: AtomicU64::new(0),
             is_skewed: AtomicBool::new(false),
             backoff: Mutex::new(None),
+            next_retry: Mutex::new(None),
         }
     }
 
@@ -83,11 +103,21 @@ impl StoreClock {
         self.follows_servers && matches!(store.facts().clock, ClockSource::Server)
     }
 
+    pub(crate) fn sending(&self) -> Sent {
+        Sent {
+            instant: wait::now(),
+            wall: self.wall.now(),
+        }
+    }
+
     /// Records the time that the server reported, in reply to a call that was `sent`.
-    pub(crate) fn observe(&self, server_time: Timestamp, sent: Instant) {
-        let round_trip = wait::now() - sent;
-        self.server
-            .observe(server_time, round_trip, self.wall.now());
+    pub(crate) fn observe(&self, server_time: Timestamp, sent: Sent) {
+        // The reply may be older than a suspend during the call, so it does not account for that.
+        let round_trip = wait::now() - sent.instant;
+        let wall = self.wall.now().min(sent.wall + round_trip);
+        self.server.observe(server_time, round_trip, wall);
+        *self.backoff.lock() = None;
+        *self.next_retry.lock() = None;
 
         // The server read its clock during the round trip, so at most that much has passed since.
         let lag = (server_time + round_trip).since(self.now()) + ROUNDING;
@@ -126,9 +156,14 @@ impl StoreClock {
         })
     }
 
-    fn needs_sync(&self) -> bool {
-        !self.server.is_newer_than(OUTDATED, self.wall.now())
-            && self.backoff.lock().is_none_or(Deadline::has_passed)
+    fn is_fresh(&self) -> bool {
+        self.server.is_newer_than(OUTDATED, self.wall.now())
+    }
+
+    /// The time for which this machine may have been suspended since the server's last report.
+    fn possible_suspend(&self) -> Duration {
+        let estimate = self.server.with_suspend(&*self.wall);
+        estimate.map_or(Duration::ZERO, |(_, suspend)| suspend)
     }
 }
 
@@ -150,7 +185,7 @@ impl Sessions {
 
     /// Returns `false` if the store has to be asked for its time before a request is judged.
     pub(crate) fn knows_time_of(&self, arrival: Arrival) -> bool {
-        matches!(arrival, Arrival::At(_)) || !self.shared.clock.needs_sync()
+        matches!(arrival, Arrival::At(_)) || self.shared.clock.is_fresh()
     }
 
     /// Returns the store's time of an arrival.
@@ -158,9 +193,9 @@ impl Sessions {
         if let Arrival::At(time) = arrival {
             return time;
         }
-        if self.shared.clock.needs_sync() {
+        if !self.shared.clock.is_fresh() {
             // Boxed, because it is rare, and would make the future of every request larger.
-            Box::pin(self.sync_clock()).await;
+            Box::pin(self.sync_for_request()).await;
         }
         self.estimated_time_of(arrival)
     }
@@ -173,19 +208,107 @@ impl Sessions {
         }
     }
 
+    /// Returns the store's time if this machine was suspended for as long as its wall clock
+    /// suggests, and asks the store in the background whether it was. A wrong wall clock makes the
+    /// result too late, so never end a session by it. For `session-token` and `session-http`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn now_at_latest(&self) -> Timestamp {
+        let clock = &self.shared.clock;
+        let Some((now, suspend)) = clock.server.with_suspend(&*clock.wall) else {
+            return self.now();
+        };
+
+        if !suspend.is_zero() {
+            self.sync_in_background();
+        }
+        now + suspend
+    }
+
+    /// Queries the store's time if this machine may have been suspended for more than `tolerance`.
+    /// For `session-token`.
+    ///
+    /// # Errors
+    ///
+    /// The store's failure.
+    #[doc(hidden)]
+    pub async fn sync_after_suspend(&self, tolerance: Duration) -> Result<(), StoreError> {
+        if self.shared.clock.possible_suspend() <= tolerance {
+            return Ok(());
+        }
+        self.require_store_time().await
+    }
+
+    /// Returns `true` while the wall clock stands in for a store that has yet to report its time.
+    pub(crate) fn lacks_store_time(&self) -> bool {
+        let clock = &self.shared.clock;
+        !clock.server.exists() && clock.follows(self.uninstrumented())
+    }
+
+    /// Queries the store's time, even during a backoff.
+    pub(crate) async fn require_store_time(&self) -> Result<(), StoreError> {
+        Box::pin(self.query_time(self.wake_timeout())).await
+    }
+
     /// Queries the store's time. If it does not reply, the last estimate stays.
     pub(crate) async fn sync_clock(&self) {
+        if self.shared.clock.follows(self.uninstrumented()) {
+            self.sync_within(TIMEOUT).await;
+        }
+    }
+
+    async fn sync_for_request(&self) {
         let clock = &self.shared.clock;
-        let store = self.uninstrumented();
-        if !clock.follows(store) {
+        let may_wait = clock.backoff.lock().is_none_or(Deadline::has_passed);
+        let may_have_slept = !clock.possible_suspend().is_zero();
+
+        if may_wait && may_have_slept {
+            self.sync_within(self.wake_timeout()).await;
+        } else if may_wait {
+            self.sync_within(TIMEOUT).await;
+        } else if may_have_slept || self.lacks_store_time() {
+            // An estimate that is merely old is good enough until the backoff ends.
+            self.sync_in_background();
+        }
+    }
+
+    async fn sync_within(&self, timeout: Duration) {
+        if self.query_time(timeout).await.is_err() {
+            *self.shared.clock.backoff.lock() = Some(Deadline::after(BACKOFF));
+        }
+    }
+
+    fn sync_in_background(&self) {
+        let mut next_retry = self.shared.clock.next_retry.lock();
+        if !next_retry.is_none_or(Deadline::has_passed) {
             return;
         }
+        *next_retry = Some(Deadline::after(RETRY_INTERVAL));
+        drop(next_retry);
 
-        let sent = wait::now();
-        let ticket = Deadline::after(TIMEOUT).within(metadata::ticket(store, "session:clock"));
-        match ticket.await {
-            Some(Ok(ticket)) => clock.observe(ticket.issued_at(), sent),
-            Some(Err(_)) | None => *clock.backoff.lock() = Some(Deadline::after(BACKOFF)),
-        }
+        let sessions = self.clone();
+        let query = async move { sessions.require_store_time().await };
+        self.shared.spawner.runtime().spawn(query);
+    }
+
+    /// The timeout of a query after a suspend, when the store may have to wake up, too.
+    fn wake_timeout(&self) -> Duration {
+        let time_limit = self.uninstrumented().facts().time_limit;
+        time_limit.clamp(TIMEOUT, BACKOFF)
+    }
+
+    async fn query_time(&self, timeout: Duration) -> Result<(), StoreError> {
+        let clock = &self.shared.clock;
+        let store = self.uninstrumented();
+
+        let sent = clock.sending();
+        let query = Deadline::after(timeout).within(metadata::ticket(store, "session:clock"));
+        let Some(ticket) = query.await else {
+            return Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)
+                .because("the store did not report its time within the timeout"));
+        };
+
+        clock.observe(ticket?.issued_at(), sent);
+        Ok(())
     }
 }

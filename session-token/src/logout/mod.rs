@@ -124,6 +124,7 @@ impl IdentityProvider {
             return self.refuse("the form has no `logout_token`, or several");
         };
 
+        let synced = sessions.sync_after_suspend(Duration::ZERO).await;
         let mut checked = self.check(&token, sessions.now());
         if matches!(&checked, Err(refusal) if refusal.may_be_new_key) {
             self.keys.fetch(&self.issuer, sessions.now()).await;
@@ -138,7 +139,8 @@ impl IdentityProvider {
                     tracing::warn!(issuer = %self.issuer, %error, "a logout failed");
                     FormAnswer::unavailable(Duration::from_secs(1))
                 }),
-            Err(refusal) if refusal.may_be_new_key => {
+            // After a suspend, a good token can seem to come from the future.
+            Err(refusal) if refusal.may_be_new_key || synced.is_err() => {
                 let reason = refusal.reason;
                 tracing::warn!(issuer = %self.issuer, %reason, "a logout token could not be checked");
                 FormAnswer::unavailable(FETCH_INTERVAL)

@@ -3,6 +3,8 @@
 
 #![cfg(test)]
 
+mod suspend;
+
 use std::time::Duration;
 
 use session_conformance::{Outcome, Suite};

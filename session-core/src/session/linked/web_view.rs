@@ -219,6 +219,9 @@ impl SessionHandle {
             .format
             .decode(code.as_bytes())
             .ok_or(SessionError::InvalidCode)?;
+
+        // A request without a cookie has loaded nothing, so it has not read the store's clock yet.
+        sessions.time_of(sessions.arrival()).await;
         let phone = sessions.issuer_of(&code).await?;
         let subject = phone.subject().ok_or(SessionError::InvalidCode)?;
         if self.enforce_owner(code.id, &phone).await? == Checked::Ended {

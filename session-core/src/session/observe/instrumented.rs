@@ -147,7 +147,7 @@ impl SessionStore for Instrumented {
     }
 
     async fn ticket(&self, subject: &Subject) -> Result<Ticket, StoreError> {
-        let sent = wait::now();
+        let sent = self.clock.sending();
         let call = self.store().ticket(subject);
         let ticket = self.call("ticket", Operation::Read, call).await?;
 

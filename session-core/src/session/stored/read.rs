@@ -56,7 +56,8 @@ impl Sessions {
         request: Option<&Presented>,
     ) -> Result<Loaded, StoreError> {
         // At most three rounds: a cached copy, the source if the copy is not enough, and the source
-        // again once it has the changes of other nodes.
+        // again once it has the changes of other nodes. A server that has just started may need one
+        // more, to learn the time.
         let mut has_caught_up = None;
         loop {
             let record = match self.store().load(id, freshness).await? {
@@ -65,7 +66,14 @@ impl Sessions {
                 LoadOutcome::Absent => return Ok(Loaded::Gone(None)),
             };
 
+            // No session is ended by this machine's clock, which may be wrong.
+            let is_by_wall_clock = self.lacks_store_time();
             let validity = self.check(id, record, credential, request);
+            if is_by_wall_clock && matches!(validity, Validity::TimedOut(_)) {
+                self.require_store_time().await?;
+                continue;
+            }
+
             if freshness == Freshness::Any && needs_source(&validity) {
                 freshness = Freshness::Source;
                 continue;

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::store::client::wait::now;
-use crate::time::Timestamp;
+use crate::time::{Clock, Timestamp};
 
 /// If the wall clock and the monotonic clock diverge by less than this, it is drift, not a jump.
 const DRIFT: Duration = Duration::from_secs(1);
@@ -17,7 +17,7 @@ const DRIFT: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(crate) struct Estimate(OnceLock<Mutex<Readings>>);
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct Readings {
     /// The server's time at the last correction.
     server: (Timestamp, Instant),
@@ -30,10 +30,28 @@ impl Estimate {
         Self(OnceLock::new())
     }
 
+    /// Returns whether the server has ever reported its time.
+    pub(crate) fn exists(&self) -> bool {
+        self.0.get().is_some()
+    }
+
     /// The server's time; `None` until it has reported it.
     pub(crate) fn now(&self) -> Option<Timestamp> {
         let (time, at) = self.0.get()?.lock().server;
         Some(time + (now() - at))
+    }
+
+    /// The server's time if this machine was not suspended since the last reply, and the time for
+    /// which it may have been: that which its `wall` clock has gained on the monotonic one.
+    pub(crate) fn with_suspend(&self, wall: &dyn Clock) -> Option<(Timestamp, Duration)> {
+        let readings = *self.0.get()?.lock();
+        let wall = wall.now();
+        let instant = now();
+        let carry_forward = |(time, at): (Timestamp, Instant)| time + (instant - at);
+
+        let gain = wall.since(carry_forward(readings.wall));
+        let suspend = if gain < DRIFT { Duration::ZERO } else { gain };
+        Some((carry_forward(readings.server), suspend))
     }
 
     /// Returns whether the server reported its time less than `age` ago. If the wall clock, which

@@ -17,6 +17,8 @@ use test_servers::Provider;
 
 use crate::interop::{python, run};
 
+mod suspend;
+
 const ISSUER: &str = "https://login.example.com";
 const CLIENT: &str = "my-client-id";
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
