@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
+use moka::policy::EvictionPolicy;
 use moka::sync::Cache;
-use session_core::{Record, SessionId};
+use session_core::{Record, SessionId, Timeouts};
 
 use super::invalidations::{Invalidations, Mark};
 use super::time::SteadyTime;
@@ -31,31 +32,41 @@ pub(crate) struct Copies {
     held: Cache<SessionId, Snapshot>,
     invalidations: Invalidations,
     pub(crate) max_age: Duration,
+    /// `false` if no copy fits. moka would serve one until its next eviction all the same.
+    has_room: bool,
 }
 
 /// The approximate number of bytes of a copy besides its subject and its entries.
 const OVERHEAD: usize = 600;
 
+/// moka panics at a time to live of over 1,000 years. No session lives longer than this anyway.
+const MAX_TIME_TO_LIVE: Duration = Timeouts::MAX_ABSOLUTE;
+
 impl Copies {
     pub(crate) fn new(max_copies: usize, max_bytes: usize, max_age: Duration) -> Self {
         // moka has a single limit. Giving each copy a minimum weight limits their number as well.
-        let min_weight = max_bytes / max_copies.max(1);
+        // A weight has only 32 bits, so the capacity may have to be less than `max_bytes`.
+        let min_weight = (max_bytes / max_copies.max(1)).clamp(OVERHEAD, u32::MAX as usize);
+        let capacity = max_bytes.min(min_weight.saturating_mul(max_copies));
         let weigh = move |_: &SessionId, copy: &Snapshot| {
             let subject = copy.record.subject().map_or(0, str::len);
             let bytes = OVERHEAD + subject + copy.record.entries_block().len();
             u32::try_from(bytes.max(min_weight)).unwrap_or(u32::MAX)
         };
 
+        // moka's default policy would keep visitors who have left, and refuse newcomers.
         let held = Cache::builder()
-            .max_capacity(u64::try_from(max_bytes).unwrap_or(u64::MAX))
+            .eviction_policy(EvictionPolicy::lru())
+            .max_capacity(u64::try_from(capacity).unwrap_or(u64::MAX))
             .weigher(weigh)
-            .time_to_live(max_age)
+            .time_to_live(max_age.min(MAX_TIME_TO_LIVE))
             .build();
 
         Self {
             held,
             invalidations: Invalidations::new(),
             max_age,
+            has_room: capacity >= min_weight,
         }
     }
 
@@ -87,7 +98,7 @@ impl Copies {
 
     /// Keeps the result of a load, unless the session was invalidated since the load began.
     pub(crate) fn install(&self, id: SessionId, record: Record, began: CallStart) {
-        if self.invalidations.is_valid(id, began.mark) {
+        if self.has_room && self.invalidations.is_valid(id, began.mark) {
             self.held.insert(id, Snapshot { record, began });
         }
     }

@@ -23,6 +23,9 @@ use super::tier::Tier;
 /// within the other two thirds.
 pub(crate) const NONCES: u32 = 3;
 
+/// A lease that was lost returns only with the next nonce, however long the bound is.
+const MAX_NONCE_INTERVAL: Duration = Duration::from_secs(60 * 60);
+
 /// The time between two looks at a source that is not open yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -77,7 +80,7 @@ fn drop_all<S>(tier: &Tier<S>) {
 /// Sends a nonce every third of the bound. One that hangs does not delay the next.
 async fn send_nonces<S: SessionStore>(tier: Arc<Tier<S>>) {
     let bound = tier.lease.bound;
-    let mut ticks = interval((bound / NONCES).max(Duration::from_millis(1)));
+    let mut ticks = interval((bound / NONCES).min(MAX_NONCE_INTERVAL));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
     let mut sending = JoinSet::new();

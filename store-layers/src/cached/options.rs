@@ -53,6 +53,13 @@ impl<S: SessionStore> Cached<S> {
     /// within that time. If the feed takes longer than two thirds of the bound, the cache reads
     /// from the source instead.
     pub fn builder(source: S, bound: Duration) -> CachedBuilder<S> {
+        if bound < MIN_BOUND {
+            tracing::warn!(
+                ?bound,
+                "the cache's bound is raised to the minimum of 30 ms"
+            );
+        }
+
         let bound = bound.max(MIN_BOUND);
         CachedBuilder {
             source,
@@ -76,8 +83,8 @@ impl<S: SessionStore> CachedBuilder<S> {
     }
 
     /// Limits the number of copies, 100,000 by default. Choose the number of sessions that are in
-    /// use within the bound. If there are more, some copies are dropped and have to be loaded
-    /// again.
+    /// use within the bound. If there are more, the least recently used copies are dropped and
+    /// have to be loaded again. With 0, nothing is cached.
     pub fn max_copies(mut self, max: usize) -> Self {
         self.max_copies = max;
         self

@@ -88,6 +88,8 @@ async fn copies_are_limited_in_number_and_in_bytes() {
     for set_up in [
         |builder: CachedBuilder<Source>| builder.max_copies(100),
         |builder: CachedBuilder<Source>| builder.max_bytes(100 * 1_000),
+        |builder: CachedBuilder<Source>| builder.max_copies(100).max_bytes(usize::MAX),
+        |builder: CachedBuilder<Source>| builder.max_copies(usize::MAX).max_bytes(100 * 1_000),
     ] {
         let (source, cache) = cached_by(set_up);
         leased(&cache).await;
@@ -101,6 +103,55 @@ async fn copies_are_limited_in_number_and_in_bytes() {
         assert!(cache.usage().copies <= 200, "{:?}", cache.usage());
         assert!(source.loads() >= many - 200);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_limit_of_zero_keeps_no_copy() {
+    for set_up in [
+        |builder: CachedBuilder<Source>| builder.max_copies(0),
+        |builder: CachedBuilder<Source>| builder.max_bytes(0),
+        |builder: CachedBuilder<Source>| builder.max_age(Duration::ZERO),
+    ] {
+        let (source, cache) = cached_by(set_up);
+        let id = create(&cache).await;
+        leased(&cache).await;
+        assert!(any(&cache, id).await.is_some());
+        assert_eq!(source.loads(), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_largest_limits_keep_a_copy() {
+    let source = super::source::source(ManualClock::default());
+    let cache = Cached::builder(source.clone(), Duration::MAX)
+        .max_age(Duration::MAX)
+        .max_copies(usize::MAX)
+        .max_bytes(usize::MAX)
+        .start()
+        .unwrap();
+    let id = create(&cache).await;
+
+    sleep(1_000 * MINUTE).await;
+    assert!(any(&cache, id).await.is_some());
+    assert_eq!(source.loads(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn departed_visitors_make_way_for_newcomers() {
+    let (source, cache) = cached_by(|builder| builder.max_copies(100));
+    leased(&cache).await;
+
+    // The first visitors fill the cache, and have made more requests than the newcomers will.
+    for (visitors, requests) in [(100, 10), (50, 5)] {
+        let mut ids = Vec::new();
+        for _ in 0..visitors {
+            ids.push(create(&cache).await);
+        }
+        for id in ids.repeat(requests) {
+            assert!(any(&cache, id).await.is_some());
+        }
+    }
+    assert_eq!(source.loads(), 0);
 }
 
 #[tokio::test]
