@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use http::header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue, SET_COOKIE};
-use session_core::Sessions;
 use session_core::adapter::{Commit, CookieAction};
+use session_core::{Sessions, Timeouts};
 
 use crate::cookie::Marker;
 use crate::exchange::Exchange;
@@ -177,7 +177,7 @@ impl<'t> Exchange<'t> {
             (Carrier::Cookie, Some(age)) if commit.has_changed => {
                 // `age` is the longest that a cached copy may lag. The marker outlasts it, even
                 // though `Max-Age` is rounded down to whole seconds.
-                let time = age + Duration::from_secs(2);
+                let time = age.min(Timeouts::MAX_ABSOLUTE) + Duration::from_secs(2);
                 let bits = commit.revision.map_or(0, |revision| revision.to_u64());
                 let hex = format!("{bits:016x}");
                 let marker = self.transport.cookie.companion(Marker::Changed, &hex, time);

@@ -1,5 +1,7 @@
 //! What responses carry.
 
+use std::time::Duration;
+
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY};
 use http::{HeaderMap, Request};
 use session_core::adapter::CommitOutcome;
@@ -144,7 +146,7 @@ async fn a_page_outside_the_cookies_path_sets_none_and_makes_no_session() {
 /// For as long as another server's cache may miss a write, the browser sends a marker cookie.
 #[tokio::test]
 async fn after_a_write_the_browser_bypasses_the_cache() {
-    let world = World::cached();
+    let world = World::cached(Duration::from_secs(10));
     let done = world.play(get(), write).await;
     let token = done.token();
     assert_eq!(
@@ -166,6 +168,18 @@ async fn after_a_write_the_browser_bypasses_the_cache() {
     );
     assert_eq!(done.set_cookies(), [marker.as_str()]);
     assert_eq!(done.cache_control(), Some("no-store"));
+}
+
+#[tokio::test]
+async fn the_marker_of_an_endless_cache_lasts_as_long_as_a_session_can() {
+    let world = World::cached(Duration::MAX);
+    let token = world.play(get(), write).await.token();
+    let done = world
+        .play(with_token(&token), async |session| {
+            session.insert("n", &2).await.unwrap();
+        })
+        .await;
+    assert!(done.set_cookies()[0].ends_with("Max-Age=34560002"));
 }
 
 /// SECURITY 46

@@ -40,10 +40,10 @@ impl World {
         }
     }
 
-    /// With a cache that may be ten seconds stale.
-    pub(crate) fn cached() -> Self {
+    /// With a cache that may be stale for `bound`.
+    pub(crate) fn cached(bound: Duration) -> Self {
         let world = Self::new();
-        let store = Cached::builder(MemoryStore::new(), Duration::from_secs(10));
+        let store = Cached::builder(MemoryStore::new(), bound);
         let sessions = Sessions::new(store.start().unwrap());
         Self { sessions, ..world }
     }
