@@ -63,7 +63,7 @@ impl Replica {
             let mut changed = live;
             changed.merge(&part);
             self.drop_removed(&mut changed);
-            if changed.entries.len() > MAX_REMOVED + self.options.bounds.entries {
+            if changed.entries.len() > MAX_REMOVED.saturating_add(self.options.bounds.entries) {
                 return Err(ReplicaError::Full);
             }
             self.ensure_capacity(now, &changed, &[id], effects)?;

@@ -20,7 +20,7 @@ impl Replica {
         let Some(peer) = self.next_peer() else { return };
 
         // A session that expires earlier may already be gone on one of the two nodes.
-        let after = now.wall + self.options.max_skew * 2;
+        let after = now.wall + self.options.max_skew.saturating_mul(2);
         let first = self.timers.bucket;
         let buckets = first..(first + self.options.verify_buckets).min(BUCKETS);
         self.timers.bucket = buckets.end % BUCKETS;
