@@ -43,7 +43,8 @@ impl Channel for Notifications {
                 .max_connections(1)
                 .idle_timeout(None)
                 .max_lifetime(None)
-                .acquire_timeout(self.timeout);
+                // sqlx adds this to an `Instant`, which panics if it overflows.
+                .acquire_timeout(self.timeout.min(Duration::from_secs(u32::MAX.into())));
             let connect = |options| pool.clone().connect_with(options);
             let pool = self.server.log_in(connect).await?;
 

@@ -12,6 +12,7 @@ use session_core::store::startup::warn_if_slow;
 use session_core::store::wait::Turns;
 use session_core::store::{ClockSource, StoreError, StoreFacts};
 
+use crate::commit::millis;
 use crate::feed::FeedListener;
 use crate::load::LargeLoads;
 use crate::redis::address::{Location, Topology};
@@ -428,8 +429,9 @@ impl RedisStoreBuilder {
     /// The number of replicas that a change waits for, and the longest wait in milliseconds. It is
     /// shorter than the timeout, so that the error can name the reason.
     fn acknowledged(&self) -> Option<(u32, u64)> {
-        let millis = self.facts.time_limit.as_millis() / 2;
-        (self.replicas > 0).then(|| (self.replicas, u64::try_from(millis).unwrap_or(u64::MAX)))
+        // Redis takes 0 for no timeout, and refuses one that overflows its clock.
+        let timeout = millis(self.facts.time_limit / 2).max(1);
+        (self.replicas > 0).then_some((self.replicas, timeout))
     }
 }
 

@@ -17,6 +17,9 @@ use super::store::Encrypted;
 /// The maximum number of attempts at a change that conflicts with others.
 const MAX_ATTEMPTS: usize = 64;
 
+/// No session is larger than this, whatever its store's bounds are.
+const MAX_SESSION_BYTES: usize = 1 << 30;
+
 impl<S: SessionStore> Encrypted<S> {
     /// Encrypts a new session. One that is too large gets an entry that the store refuses, because
     /// other reasons to refuse it take precedence, and only the store knows them.
@@ -109,12 +112,27 @@ impl<S: SessionStore> Encrypted<S> {
         })
     }
 
-    /// An entry that the store refuses as too large.
-    fn too_long(&self) -> Option<(EntryName, JsonText)> {
-        let len = self.0.source.facts().bounds.value_bytes;
+    /// Entries that the store refuses as too large.
+    fn too_long(&self) -> Vec<(EntryName, JsonText)> {
+        let bounds = &self.0.source.facts().bounds;
+        let entry = |number: usize, len: usize| {
+            let name = EntryName::new(format!("too-long-{number}")).ok()?;
+            Some((name, JsonText::encode(&"x".repeat(len)).ok()?))
+        };
+
+        // Without a limit on sizes, only the number of entries can be exceeded.
+        let len = bounds
+            .value_bytes
+            .min(bounds.session_bytes)
+            .min(MAX_SESSION_BYTES);
+        if len == MAX_SESSION_BYTES && bounds.entries < len {
+            return (0..=bounds.entries)
+                .filter_map(|number| entry(number, 0))
+                .collect();
+        }
+
         // With its quotes, the JSON text exceeds the bound.
-        let text = JsonText::encode(&"x".repeat(len)).ok()?;
-        Some((EntryName::new("too-long").ok()?, text))
+        entry(0, len).into_iter().collect()
     }
 }
 

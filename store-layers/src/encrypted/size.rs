@@ -26,8 +26,12 @@ impl Encrypted<()> {
     /// ```
     #[must_use]
     pub const fn stored(bounds: &Bounds) -> Bounds {
-        // One more entry has the user's name.
-        let entries = bounds.entries.saturating_add(1);
+        // A session cannot have more entries than bytes. One more entry has the user's name.
+        let entries = if bounds.entries < bounds.session_bytes {
+            bounds.entries + 1
+        } else {
+            bounds.session_bytes.saturating_add(1)
+        };
         Bounds {
             value_bytes: FRAMING + four_thirds(bounds.value_bytes.saturating_add(TAG)),
             session_bytes: four_thirds(bounds.session_bytes)
@@ -40,11 +44,18 @@ impl Encrypted<()> {
 
 /// The largest session that certainly fits into a store with these bounds once it is encrypted.
 pub(super) const fn plain(stored: &Bounds) -> Bounds {
-    let entries = stored.entries.saturating_mul(ENTRY).saturating_add(USER);
+    // If the overhead of so many entries would leave no room for data, it gets half of the bytes.
+    let room = stored.session_bytes.saturating_sub(USER);
+    let entries = if stored.entries.saturating_mul(ENTRY) < room {
+        stored.entries
+    } else {
+        room / 2 / ENTRY
+    };
+
     Bounds {
         value_bytes: three_quarters(stored.value_bytes.saturating_sub(FRAMING)).saturating_sub(TAG),
-        session_bytes: three_quarters(stored.session_bytes.saturating_sub(entries)),
-        entries: stored.entries.saturating_sub(1),
+        session_bytes: three_quarters(room - entries * ENTRY),
+        entries: entries.saturating_sub(1),
     }
 }
 

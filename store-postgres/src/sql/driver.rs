@@ -107,7 +107,8 @@ impl PostgresDriver {
             return sqlx::raw_sql(SqlStr::from_static(ROLE));
         }
 
-        let millis = self.timeout.as_millis();
+        // The server refuses a setting beyond 32 bits, which is almost 25 days.
+        let millis = self.timeout.as_millis().min(i32::MAX as u128);
         sqlx::raw_sql(AssertSqlSafe(format!(
             "SET lock_timeout = {}; SET statement_timeout = {}; \
              SET idle_in_transaction_session_timeout = {}; SET idle_session_timeout = 0; \

@@ -196,7 +196,7 @@ fn run_batch(
 
     // Stop waiting for another process before the callers time out, so that they learn that
     // nothing was written.
-    let deadline = last.min(Deadline::after(settings.timeout * 3 / 4));
+    let deadline = last.min(Deadline::after(settings.timeout / 4 * 3));
     let transact = || transact(connection, writes, &*settings.clock, operations);
     let outcome =
         retry_while_busy(deadline, FailedAt::is_busy, transact).map_err(BatchFailure::from);

@@ -3,6 +3,7 @@
 
 #![cfg(test)]
 
+mod extremes;
 mod suspend;
 
 use std::time::Duration;

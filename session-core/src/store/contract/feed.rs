@@ -10,6 +10,9 @@ use crate::id::SessionId;
 use crate::store::contract::change::Change;
 use crate::store::record::Record;
 
+/// The memory for a feed's capacity is allocated at once.
+const MAX_CAPACITY: usize = 1 << 20;
+
 /// An event of a session, or of the feed itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -53,12 +56,12 @@ struct Readers {
 }
 
 impl FeedPublisher {
-    /// A feed that keeps `capacity` items for a slow reader. One that lags further behind receives
-    /// a [`FeedItem::Gap`].
+    /// A feed that keeps `capacity` items for a slow reader, but at least one and at most 2^20.
+    /// A reader that lags further behind receives a [`FeedItem::Gap`].
     #[must_use]
     pub fn new(capacity: usize) -> Self {
         Self(Arc::new(Readers {
-            sender: broadcast::Sender::new(capacity.max(1)),
+            sender: broadcast::Sender::new(capacity.clamp(1, MAX_CAPACITY)),
             exist: AtomicBool::new(false),
         }))
     }

@@ -193,7 +193,7 @@ impl Connector {
     async fn socket(&self, address: &Address) -> Result<Socket, StoreError> {
         // `self.timeout` is half of a call's timeout. So a server that hangs is given up before
         // the call fails, and the next call gets a new connection.
-        let reply_timeout = self.timeout * 3 / 2;
+        let reply_timeout = self.timeout.saturating_mul(3) / 2;
         let open = |login, stream| Socket::open(login, self.logins.clone(), stream, reply_timeout);
         self.log_in(address, open).await
     }
