@@ -38,10 +38,18 @@ impl Player<'_> {
         self.begin_step(self.machine);
     }
 
-    pub(super) fn set_clock(&mut self, seconds: i64) -> Checked {
+    pub(super) async fn set_clock(&mut self, seconds: i64) -> Checked {
         if self.world.setup.clocks.is_some() {
             narrate!(self, "the clock is set to {seconds:+} s");
             self.world.machine_clocks[self.machine].set_ahead(seconds);
+
+            // Until the store has reported its time, a jump ahead expires access tokens.
+            let synced = self
+                .server
+                .sessions
+                .sync_after_suspend(Duration::ZERO)
+                .await;
+            ensure!(synced.is_ok(), "a server cannot learn the store's time");
         }
         Ok(())
     }

@@ -298,7 +298,7 @@ impl<'a> Player<'a> {
 
             Move::Probe => self.probe_in_trouble().await,
             Move::Wait(seconds) => self.wait(Duration::from_secs(seconds)).await,
-            Move::SetClock(seconds) => self.set_clock(seconds),
+            Move::SetClock(seconds) => self.set_clock(seconds).await,
             Move::SetFeeds(state, stores) => self.set_feeds(state, stores),
             Move::Deploy(procedure) => self.deploy(procedure).await,
             Move::DeployEverywhere(procedure) => self.deploy_everywhere(procedure).await,
