@@ -3,6 +3,9 @@
 
 #![cfg(test)]
 
+mod extremes;
+mod suspend;
+
 use std::time::Duration;
 
 use session_conformance::{Outcome, Suite};
