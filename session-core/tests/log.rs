@@ -1,5 +1,5 @@
-//! Warnings about a set-up that lacks a call. They appear once per process, so this is a program of
-//! its own, and each test plays the correct application first.
+//! Warnings about lost data, and about a set-up that lacks a call. The latter appear once per
+//! process, so this is a program of its own, and each test plays the correct application first.
 
 #![cfg(test)]
 
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use session_core::adapter::Presented;
 use session_core::adapter::bridge::{Entries, Expiry, Mirror, Settings};
-use session_core::{ProviderSession, SessionHandle, Sessions, Timeouts};
+use session_core::{ManualClock, ProviderSession, SessionHandle, Sessions, Timeouts};
 use store_memory::MemoryStore;
 use test_example::{Db, User};
 
@@ -36,7 +36,7 @@ impl Log {
     fn capture() {
         static ONCE: Once = Once::new();
         let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
-        ONCE.call_once(|| subscriber.with_writer(|| Self).init());
+        ONCE.call_once(|| subscriber.with_ansi(false).with_writer(|| Self).init());
     }
 
     /// Returns this thread's warnings since the last call.
@@ -135,4 +135,84 @@ async fn a_user_whom_the_bridge_does_not_know_of_is_reported() {
         write(visitor(), &without_user, "actix_identity.user_id").await;
     }
     Log::assert_one_line("`user_at`");
+}
+
+#[tokio::test]
+async fn full_sessions_are_reported_once_a_minute_without_their_values() {
+    Log::capture();
+    let clock = ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let sessions = Sessions::builder(store).visitor_bytes(8).build();
+
+    for skipped in ["skipped=0", "skipped=9"] {
+        for _ in 0..10 {
+            let session = sessions.open(Presented::nothing());
+            session.insert("draft", &"private").await.unwrap_err();
+        }
+
+        let log = Log::take();
+        assert_eq!(log.lines().count(), 1, "{log}");
+        assert!(log.contains("draft") && log.contains("visitor_bytes"));
+        assert!(log.contains(skipped), "{log}");
+        assert!(!log.contains("private"));
+        clock.advance(Duration::from_secs(60));
+    }
+}
+
+async fn visitor_with_entries(count: usize) -> SessionHandle {
+    let session = visitor();
+    for number in 0..count {
+        session.insert(&number.to_string(), &1).await.unwrap();
+    }
+    session
+}
+
+#[tokio::test]
+async fn a_write_that_is_too_large_for_the_store_is_reported() {
+    Log::capture();
+    let session = visitor_with_entries(3000).await;
+    for _ in 0..2 {
+        session.save().await.unwrap_err();
+    }
+    Log::assert_one_line("more than the limit of 1024");
+}
+
+#[tokio::test]
+async fn entries_that_a_sign_in_drops_are_reported() {
+    Log::capture();
+    for has_second_step in [false, true] {
+        for (count, are_dropped) in [(10, false), (1022, true)] {
+            let session = visitor_with_entries(count).await;
+            session.save().await.unwrap();
+
+            let sign_in = session.sign_in_as(&User::new("alice")).factor("pwd");
+            if has_second_step {
+                sign_in.require_second_factor("/").await.unwrap();
+            } else {
+                sign_in.await.unwrap();
+            }
+
+            assert_eq!(session.is_empty().await.unwrap(), are_dropped);
+            assert_eq!(Log::take().contains("were dropped"), are_dropped);
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_unreadable_entry_is_reported_with_both_causes() {
+    #[derive(Default, serde::Serialize, serde::Deserialize)]
+    struct Draft {
+        #[serde(skip_serializing)]
+        _password: String,
+    }
+
+    Log::capture();
+    let session = visitor();
+    session.insert("draft", &Draft::default()).await.unwrap();
+    assert!(session.get::<Draft>("draft").await.unwrap().is_none());
+
+    let log = Log::take();
+    for part in ["has changed", "`skip_serializing`", "serde_json::from_str"] {
+        assert!(log.contains(part), "{log}");
+    }
 }

@@ -71,3 +71,36 @@ async fn an_update_is_not_refused_for_entries_that_are_gone() {
     let written = long.update("draft", |_: Option<String>| draft.clone());
     assert_eq!(written.await.unwrap(), draft);
 }
+
+#[tokio::test]
+async fn a_visitors_limit_is_exact_whatever_the_request_has_done() {
+    const MAX: usize = 40;
+    let world = World::new().restarted(|builder| builder.visitor_bytes(MAX));
+    let mut rng = fastrand::Rng::with_seed(1);
+    let jar = world.visitor_with("a", 1).await;
+    let session = world.request(&jar);
+
+    for step in 0..1000 {
+        let name = rng.char('a'..='e').to_string();
+        match rng.u8(..12) {
+            0 => session.clear().await.unwrap(),
+            1 => session.save().await.unwrap(),
+            2 => _ = session.remove::<String>(&name).await.unwrap(),
+            3 => _ = session.take::<String>(&name).await.unwrap(),
+            4 => _ = session.update(&name, |_| String::new()).await,
+            _ => {}
+        }
+
+        let name = rng.char('a'..='e').to_string();
+        let value = "x".repeat(rng.usize(..20));
+        let mut size = format!("{name}{value:?}").len();
+        for other in session.names().await.unwrap() {
+            if other != name {
+                size += other.len() + session.text(&other).await.unwrap().unwrap().len();
+            }
+        }
+
+        let inserted = session.insert(&name, &value).await;
+        assert_eq!(inserted.is_ok(), size <= MAX, "step {step}");
+    }
+}

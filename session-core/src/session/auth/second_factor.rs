@@ -276,6 +276,9 @@ impl SessionHandle {
                 Err(SessionError::Store(error)) if error.is_capacity_error() => {
                     // The entry needs room, but the revocation does not.
                     let _ = session.renew_with(Change::new()).await;
+                    if creates {
+                        session.log_dropped_entries("pending sign-in");
+                    }
                 }
                 Err(error) => return Err(error),
             }

@@ -343,7 +343,7 @@ impl Mirror {
         let edited = difference(before, after).try_for_each(|(name, text)| {
             let name = writable(name)?;
             let Some(text) = text else {
-                session.state(|state| state.edit(|change| change.remove(name)));
+                session.state(|state| state.edit_entry(name, None));
                 return Ok(());
             };
 
@@ -352,11 +352,11 @@ impl Mirror {
                 source: Arc::new(source),
             })?;
             session.check_size(&name, &text)?;
-            session.state(|state| state.edit(|change| change.set(name, text)));
+            session.state(|state| state.edit_entry(name, Some(text)));
             Ok(())
         });
 
-        edited.inspect_err(|_| session.state(|state| state.pending = pending))
+        edited.inspect_err(|_| session.state(|state| state.roll_back(pending)))
     }
 
     async fn sign_in(
@@ -397,7 +397,7 @@ impl Mirror {
         let pending = session.state(|state| state.pending.clone());
         self.edit(before, after)?;
         let signed_in = session.sign_in(sign_in).await;
-        signed_in.inspect_err(|_| session.state(|state| state.pending = pending))?;
+        signed_in.inspect_err(|_| session.state(|state| state.roll_back(pending)))?;
 
         // A sign-in drops all entries if the store has no room for them, but the peer needs the one
         // that names the user.

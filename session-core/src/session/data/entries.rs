@@ -133,12 +133,19 @@ impl SessionHandle {
         self.load().await?;
 
         // An unchanged value needs no edit, but is refused wherever an edit would be.
-        if self.state(|state| state.text(name.as_str()) == Some(value.as_str())) {
-            return self.state(|state| state.try_edit(|pending| pending));
+        let is_changed = self.state(|state| state.text(name.as_str()) != Some(value.as_str()));
+        if is_changed {
+            self.check_size(&name, &value)?;
         }
 
-        self.check_size(&name, &value)?;
-        self.state(|state| state.try_edit(|pending| pending.set(name, value)))
+        self.state(|state| {
+            state.require_editable()?;
+            state.was_written = true;
+            if is_changed {
+                state.edit_entry(name, Some(value));
+            }
+            Ok(())
+        })
     }
 
     /// Removes an entry at the commit, and returns its value. For a value that must work only once,
@@ -171,9 +178,9 @@ impl SessionHandle {
             let Some(text) = state.text(name.as_str()).map(str::to_owned) else {
                 return Ok(None);
             };
-            state
-                .try_edit(|pending| pending.remove(name))
-                .map(|()| Some(text))
+            state.require_editable()?;
+            state.edit_entry(name, None);
+            Ok::<_, SessionError>(Some(text))
         })?;
         self.decoded(&key, before.as_deref())
     }
@@ -218,7 +225,9 @@ impl SessionHandle {
                     entry = key.name(),
                     expected = std::any::type_name::<T>(),
                     "a session's entry holds another type than expected, and is treated as absent: \
-                     the application may have changed the type since the entry was stored"
+                     either the type has changed, or it cannot read what it writes, as with \
+                     `skip_serializing` on a required field. To see serde's reason, pass the \
+                     result of `session.text(entry)` to `serde_json::from_str`"
                 );
                 Ok(None)
             }

@@ -13,8 +13,8 @@ use crate::name::Subject;
 use crate::session::clock::StoreClock;
 use crate::store::client::hints::urgent_if;
 use crate::store::{
-    Abilities, ApplyOutcome, Change, CreateOutcome, Freshness, LoadOutcome, NewRecord, Record,
-    Remember, SessionStore, SharedStore, SignInOutcome, StoreError, StoreFacts, wait,
+    Abilities, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, NewRecord,
+    Record, Remember, SessionStore, SharedStore, SignInOutcome, StoreError, StoreFacts, wait,
 };
 use crate::ticket::Ticket;
 use crate::time::Clock as _;
@@ -58,6 +58,9 @@ impl Instrumented {
                 .succeeded(operation, now)
                 .for_each(OutageReport::write),
             Err(error) => {
+                if error.kind() == ErrorKind::TooLarge {
+                    self.outages.size_log.write_refused(error, now());
+                }
                 let report = self.outages.failed(operation, error, now);
                 report.into_iter().for_each(OutageReport::write);
             }

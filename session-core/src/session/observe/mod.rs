@@ -13,3 +13,4 @@ pub(super) mod metrics;
 mod notify;
 pub(super) mod outage;
 mod overload;
+mod size_log;

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::log::TARGET;
 use super::overload::Overload;
+use super::size_log::SizeLog;
 use crate::store::{ErrorKind, StoreError};
 use crate::time::Timestamp;
 
@@ -60,6 +61,8 @@ pub(crate) struct Outages {
     availability: Tracker,
     capacity: Tracker,
     pub(super) overload: Overload,
+    /// A full session is no outage, but its refusals must not flood the log either.
+    pub(crate) size_log: SizeLog,
 }
 
 #[derive(Debug, Default)]
