@@ -216,3 +216,17 @@ async fn an_unreadable_entry_is_reported_with_both_causes() {
         assert!(log.contains(part), "{log}");
     }
 }
+
+#[tokio::test]
+async fn entries_that_a_sign_out_cannot_keep_are_reported() {
+    Log::capture();
+    for (len, is_dropped) in [(10, false), (64 << 10, true)] {
+        let session = visitor();
+        session.sign_in_as(&User::new("alice")).await.unwrap();
+        session.insert("draft", &"x".repeat(len)).await.unwrap();
+
+        let all = session_core::Keep::All;
+        session.destroy_keeping(all).await.unwrap();
+        assert_eq!(Log::take().contains("were dropped"), is_dropped);
+    }
+}

@@ -115,9 +115,13 @@ impl SessionHandle {
     /// that is yet to be ended in the store.
     fn leave_session(&self, keep: &Keep) -> Option<(SessionId, Record)> {
         let max = self.sessions().shared.visitor_bytes;
-        self.state(|state| {
+        let mut has_dropped = false;
+        let left = self.state(|state| {
             let live = state.live().map(|live| (live.id, live.record.clone()));
-            let kept = within_size(keep.of(state.entries()), max);
+            let wanted = keep.of(state.entries());
+            let count = wanted.len();
+            let kept = within_size(wanted, max);
+            has_dropped = kept.len() < count;
 
             // Kept until the store has ended it, so that a second call can try again.
             state.orphaned = live.or(state.orphaned.take());
@@ -126,7 +130,12 @@ impl SessionHandle {
                 .into_iter()
                 .fold(Change::new(), |change, (name, text)| change.set(name, text));
             state.orphaned.clone()
-        })
+        });
+
+        if has_dropped {
+            self.log_dropped_entries("sign-out");
+        }
+        left
     }
 
     /// Ends the presented sessions that a cluster reports as absent: see `Sessions::end_absent`.
