@@ -94,8 +94,10 @@ pub async fn finish(
         return Err(Failure::Denied);
     };
 
-    // `state` ties the callback to this browser, against login CSRF.
-    let Some(attempt) = take_attempt(session, &callback.state).await? else {
+    // `state` ties the callback to this browser, against login CSRF. Only one of several callbacks
+    // gets the attempt: a provider may revoke the tokens if their code is redeemed twice.
+    let is_answered = |attempt: &Attempt| attempt.state == callback.state;
+    let Some(attempt) = session.take_item(ATTEMPTS, is_answered).await? else {
         return Err(match session.subject().await? {
             Some(_) => Failure::AlreadySignedIn(Redirect::to(&provider.site.url("/"))),
             None => Failure::Expired,
@@ -127,29 +129,6 @@ pub async fn finish(
     session.insert(ID_TOKEN, id_token).await?;
 
     Ok((Redirect::to(&attempt.return_to), tokens))
-}
-
-/// Removes the attempt with this `state`, and leaves those of other tabs. Of several simultaneous
-/// callbacks only one gets it: a provider may revoke the tokens if their code is redeemed twice.
-async fn take_attempt(session: &Session, state: &str) -> Result<Option<Attempt>, Error> {
-    let is_wanted = |attempt: &Attempt| attempt.state == state;
-
-    // `update` would create a session for a request that has none.
-    let attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
-    if !attempts.iter().any(is_wanted) {
-        return Ok(None);
-    }
-
-    // The closure runs again if another request was faster. Only its last run is stored.
-    let mut taken = None;
-    let take = |attempts: Option<Vec<Attempt>>| {
-        let mut attempts = attempts.unwrap_or_default();
-        let position = attempts.iter().position(is_wanted);
-        taken = position.map(|position| attempts.remove(position));
-        attempts
-    };
-    session.update(ATTEMPTS, take).await?;
-    Ok(taken)
 }
 
 /// Signs out here, and then at the provider. Let its form be sent only once: a second request no

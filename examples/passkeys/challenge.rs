@@ -68,30 +68,15 @@ pub async fn issue<T: Clone + Serialize + DeserializeOwned, O>(
 
 /// Gives the state of a ceremony to one request. Call it before you check the answer, so that a
 /// wrong one spends the challenge too.
-///
-/// `session.remove` would not do: it is stored only with the response, so concurrent requests
-/// would all get the challenge.
-pub async fn spend<T: Serialize + DeserializeOwned>(
+pub async fn spend<T: DeserializeOwned>(
     session: &SessionHandle,
     key: Challenges<T>,
     id: Uuid,
 ) -> Result<T, Failure> {
     let user = session.subject().await?;
-
-    // `update` would create a session.
-    if session.id().await?.is_none() {
-        return Err(Failure::EXPIRED);
-    }
-
-    let mut spent = None;
-    let remove = |all: Option<Vec<Stored<T>>>| {
-        let mut all = all.unwrap_or_default();
-        let position = all.iter().position(|challenge| challenge.id == id);
-        // The closure may run again, and only its last run counts: so assign a `None` too.
-        spent = position.map(|position| all.remove(position));
-        all
-    };
-    session.update(key, remove).await?;
+    let spent = session
+        .take_item(key, |challenge| challenge.id == id)
+        .await?;
 
     let spent = spent.ok_or(Failure::EXPIRED)?;
     if spent.expires_at <= session.sessions().now() || spent.user.as_deref() != user.as_deref() {

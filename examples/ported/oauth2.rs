@@ -124,7 +124,8 @@ async fn callback(
     let Some(code) = query.code else {
         return no_sign_in(&session).await;
     };
-    let Some(return_to) = take_attempt(&session, &query.state).await? else {
+    let attempt = session.take_item(ATTEMPTS, |(state, _)| *state == query.state);
+    let Some((_, return_to)) = attempt.await? else {
         return no_sign_in(&session).await;
     };
 
@@ -140,29 +141,6 @@ async fn callback(
         .await?;
 
     Ok(Redirect::to(&return_to).into_response())
-}
-
-/// Removes the attempt with this `state`, and gives its return path to one callback, even if
-/// several arrive at once.
-async fn take_attempt(session: &Session, state: &str) -> Result<Option<String>, Error> {
-    let is_wanted = |(begun, _): &(String, String)| begun == state;
-
-    // `update` would create a session for a request that has none.
-    let attempts = session.get(ATTEMPTS).await?.unwrap_or_default();
-    if !attempts.iter().any(is_wanted) {
-        return Ok(None);
-    }
-
-    // The closure runs again if another request was faster. Only its last run is stored.
-    let mut taken = None;
-    let take = |attempts: Option<Attempts>| {
-        let mut attempts = attempts.unwrap_or_default();
-        let position = attempts.iter().position(is_wanted);
-        taken = position.map(|position| attempts.remove(position));
-        attempts
-    };
-    session.update(ATTEMPTS, take).await?;
-    Ok(taken.map(|(_, return_to)| return_to))
 }
 
 /// Responds to a declined sign-in, or to a used callback, as from the back button.

@@ -1,4 +1,4 @@
-//! `take` on two servers: each store is opened twice, alone and behind the layers.
+//! `take` and `take_item` on two servers: each store is opened twice, alone and behind the layers.
 
 #![cfg(test)]
 
@@ -19,6 +19,7 @@ use test_support::sqlite::File;
 use test_support::{cluster, redis};
 
 const CART: Key<u32> = Key::new("cart");
+const TABS: Key<Vec<u32>> = Key::new("tabs");
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
 fn encrypted(store: SharedStore) -> SharedStore {
@@ -71,6 +72,25 @@ async fn one_of_eight_gets_the_cart(servers: &[Sessions; 2], cart: u32) {
     }
 }
 
+/// Each of three items is wanted by a request on either server.
+async fn each_item_is_taken_once(servers: &[Sessions; 2]) {
+    let cookie = visitor(&servers[0], "other", 1).await;
+    let first = request(&servers[0], &cookie).await;
+    first.update(TABS, |_| vec![1, 2, 3, 4]).await.unwrap();
+
+    let requests = servers.iter().cycle().take(6);
+    let takers = join_all(requests.map(|server| request(server, &cookie))).await;
+    let takers = takers.into_iter().zip([1, 1, 2, 2, 3, 3]);
+    let takes = join_all(takers.map(|(session, wanted)| {
+        tokio::spawn(async move { session.take_item(TABS, |tab| *tab == wanted).await })
+    }))
+    .await;
+
+    let taken = takes.into_iter().filter_map(|task| task.unwrap().unwrap());
+    assert_eq!(Vec::from_iter(taken), [1, 2, 3]);
+    assert_eq!(first.take(TABS).await.unwrap(), Some(vec![4]));
+}
+
 async fn holds<S: SessionStore>(stores: [S; 2]) {
     let stores = stores.map(|store| Arc::new(store) as SharedStore);
     let stacks: [fn(SharedStore) -> SharedStore; 4] = [
@@ -86,6 +106,7 @@ async fn holds<S: SessionStore>(stores: [S; 2]) {
         for cart in 0..10 {
             one_of_eight_gets_the_cart(&servers, cart).await;
         }
+        each_item_is_taken_once(&servers).await;
     }
 }
 
@@ -147,4 +168,13 @@ async fn an_outdated_copy_neither_hides_nor_repeats_a_value() {
     let session = request(&here, &cookie).await;
     assert_eq!(session.get(CART).await.unwrap(), Some(2));
     assert_eq!(session.take(CART).await.unwrap(), None);
+
+    // The copy has the list, but not yet the item.
+    session.update(TABS, |_| vec![1]).await.unwrap();
+    elsewhere.update(TABS, |_| vec![1, 2]).await.unwrap();
+
+    let session = request(&here, &cookie).await;
+    assert_eq!(session.get(TABS).await.unwrap(), Some(vec![1]));
+    let taken = session.take_item(TABS, |tab| *tab == 2).await;
+    assert_eq!(taken.unwrap(), Some(2));
 }

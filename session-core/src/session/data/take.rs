@@ -1,14 +1,17 @@
-//! Removing an entry for only one caller, with the guarded write of `update.rs`.
+//! Removing an entry, or an item of a list, for only one caller. It uses the guarded write of
+//! `update.rs`.
 
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 
 use super::key::Named;
 use super::update::TRIES;
 use crate::name::EntryName;
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
-use crate::session::stored::entry::writable;
+use crate::session::stored::entry::{decode, encode, writable};
 use crate::store::Change;
+use crate::value::JsonText;
 
 /// A caller that had to wait for its turn has probably lost the value to another. So it passes the
 /// turn on before it checks: otherwise the last of a thousand would wait for a thousand loads. It
@@ -37,7 +40,8 @@ impl SessionHandle {
     /// # Limits
     ///
     /// - It is once for each session. A sign-in and [`destroy_keeping`](Self::destroy_keeping) copy
-    ///   entries to a new one, so take the value first.
+    ///   entries to a new one, where the value can be taken again.
+    /// - A prefetch takes the value like any other request.
     /// - A concurrent `get` and `insert` can write the value back. Change it only with `update`.
     /// - The value does not come back if the handler fails afterwards.
     /// - If the call fails or is dropped, the value may be gone although nobody got it.
@@ -54,12 +58,65 @@ impl SessionHandle {
     ) -> Result<Option<T>, SessionError> {
         let name = writable(key.name())?;
         // Boxed, so that the futures of handlers stay small.
-        let text = Box::pin(self.take_text(name)).await?;
+        let text = Box::pin(self.take_part(name, whole_text)).await?;
         self.decoded(&key, text.as_deref())
     }
 
-    async fn take_text(&self, name: EntryName) -> Result<Option<String>, SessionError> {
-        if self.is_absent(&name).await? {
+    /// Removes the first item of a list that matches `predicate`, immediately, and returns it to
+    /// only one caller. Use it if each tab has a value of its own, such as a challenge or an OAuth
+    /// `state`. Add the items with [`update`](Self::update).
+    ///
+    /// It has the guarantees and the limits of [`take`](Self::take). The other items stay exactly
+    /// as they are stored, and the last one leaves an empty list. Without a match, nothing is
+    /// written, and no session is created. `predicate` may run several times for an item.
+    ///
+    /// ```
+    /// # use session_core::Key;
+    /// # test_example::visitor(async |session| {
+    /// const CHALLENGES: Key<Vec<u64>> = Key::new("challenges");
+    /// session.update(CHALLENGES, |_| vec![17, 42]).await?;
+    ///
+    /// assert_eq!(session.take_item(CHALLENGES, |id| *id == 42).await?, Some(42));
+    /// assert_eq!(session.take_item(CHALLENGES, |id| *id == 42).await?, None);
+    /// assert_eq!(session.get(CHALLENGES).await?, Some(vec![17])); // the other tab's
+    /// # Ok(()) });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`SessionHandle::update`]. An entry that holds something other than a list of `T` is left
+    /// alone, and gives `None`, or [`SessionError::Decode`] for a strict key.
+    pub async fn take_item<T: DeserializeOwned>(
+        &self,
+        key: impl Named<Vec<T>>,
+        mut predicate: impl FnMut(&T) -> bool,
+    ) -> Result<Option<T>, SessionError> {
+        let name = writable(key.name())?;
+
+        let split = move |text: &str| {
+            let items = self.decoded(&key, Some(text))?.unwrap_or_default();
+            let mut items = items.into_iter().enumerate();
+            let Some((position, taken)) = items.find(|(_, item)| predicate(item)) else {
+                return Ok(None);
+            };
+
+            // Encoding the others as `T` would drop the fields that a newer server has added.
+            let mut others: Vec<Box<RawValue>> = decode(key.name(), text)?;
+            others.remove(position);
+            let rest = Some(encode(key.name(), &others)?);
+            Ok(Some(Split { taken, rest }))
+        };
+        Box::pin(self.take_part(name, split)).await
+    }
+
+    /// Takes the part of an entry that `split` finds in its text.
+    async fn take_part<T>(
+        &self,
+        name: EntryName,
+        mut split: impl FnMut(&str) -> Result<Option<Split<T>>, SessionError>,
+    ) -> Result<Option<T>, SessionError> {
+        let mut split = move |text: Option<&str>| text.map_or(Ok(None), &mut split);
+        if self.is_absent(&name, &mut split).await? {
             return Ok(None);
         }
 
@@ -73,7 +130,7 @@ impl SessionHandle {
         for attempt in 0..TRIES {
             // The value comes from the record that guards the write, so it is the one removed.
             let live = self.loaded()?;
-            let Some(text) = live.record.get(name.as_str()).map(str::to_owned) else {
+            let Some(Split { taken, rest }) = split(live.record.get(name.as_str()))? else {
                 return Ok(None);
             };
 
@@ -84,9 +141,12 @@ impl SessionHandle {
                 turn = (!is_outdated || attempt >= TURNS_PASSED).then_some(next);
             }
 
-            let removal = Change::new().remove(name.clone());
+            let removal = match rest {
+                Some(rest) => Change::new().set(name.clone(), rest),
+                None => Change::new().remove(name.clone()),
+            };
             if !is_outdated && self.try_guarded(live, removal, attempt).await? {
-                return Ok(Some(text));
+                return Ok(Some(taken));
             }
             self.reload().await?;
         }
@@ -95,19 +155,44 @@ impl SessionHandle {
     }
 
     /// Returns `true` if there is nothing to take. Fails if the request may not write.
-    async fn is_absent(&self, name: &EntryName) -> Result<bool, SessionError> {
-        let is_absent = self.text(name.as_str()).await?.is_none();
+    async fn is_absent<T>(
+        &self,
+        name: &EntryName,
+        split: &mut impl FnMut(Option<&str>) -> Result<Option<T>, SessionError>,
+    ) -> Result<bool, SessionError> {
+        let text = self.text(name.as_str()).await?;
         let is_committed = self.state(|state| {
             state.was_written = true;
             state.status.require_writable().map(|()| state.committed)
         })?;
 
-        // A cached copy may lack the entry, and so may the record that a socket loaded long ago.
+        // A cached copy may lack the value, and so may the record that a socket loaded long ago.
         let may_be_cached = self.sessions().store().facts().copies.is_some()
             && !self.opened().presented.bypasses_cache;
-        if is_absent && (may_be_cached || is_committed) && self.live().is_some() {
-            self.reload().await?;
+        let may_be_outdated = (may_be_cached || is_committed) && self.live().is_some();
+
+        let is_absent = split(text.as_deref()).map(|part| part.is_none());
+        if !may_be_outdated || matches!(is_absent, Ok(false)) {
+            return is_absent;
         }
-        Ok(self.text(name.as_str()).await?.is_none())
+
+        self.reload().await?;
+        let text = self.text(name.as_str()).await?;
+        Ok(split(text.as_deref())?.is_none())
     }
+}
+
+/// An entry, divided into the caller's part and the part that stays.
+struct Split<T> {
+    taken: T,
+    /// `None` removes the entry.
+    rest: Option<JsonText>,
+}
+
+/// Takes the text undecoded, so that an unreadable value is removed too.
+fn whole_text(text: &str) -> Result<Option<Split<String>>, SessionError> {
+    Ok(Some(Split {
+        taken: text.to_owned(),
+        rest: None,
+    }))
 }

@@ -49,41 +49,7 @@ impl SessionHandle {
     /// # Ok(()) });
     /// ```
     ///
-    /// # Take one item out of a list
-    ///
-    /// [`take`](Self::take) removes a whole entry. If each tab has a challenge of its own, keep
-    /// them in a list, and remove only the one that is answered. Only one caller gets it, within
-    /// the limits of `take`.
-    ///
-    /// ```
-    /// # use session_core::{Key, SessionError, SessionHandle};
-    /// const CHALLENGES: Key<Vec<String>> = Key::new("challenges");
-    ///
-    /// async fn spend(session: &SessionHandle, id: &str) -> Result<Option<String>, SessionError> {
-    ///     // `update` would create a session for a request that has none.
-    ///     if session.id().await?.is_none() {
-    ///         return Ok(None);
-    ///     }
-    ///
-    ///     let mut taken = None;
-    ///     session.update(CHALLENGES, |challenges| {
-    ///         let mut challenges = challenges.unwrap_or_default();
-    ///         let position = challenges.iter().position(|challenge| challenge == id);
-    ///         // Assign on every run, so that an earlier run leaves nothing behind.
-    ///         taken = position.map(|position| challenges.remove(position));
-    ///         challenges
-    ///     }).await?;
-    ///     Ok(taken)
-    /// }
-    /// # test_example::visitor(async |session| {
-    /// # assert_eq!(spend(&session, "first").await?, None);
-    /// # assert_eq!(session.id().await?, None);
-    /// # session.update(CHALLENGES, |_| vec!["first".to_owned(), "second".to_owned()]).await?;
-    /// # assert_eq!(spend(&session, "first").await?.as_deref(), Some("first"));
-    /// # assert_eq!(spend(&session, "first").await?, None);
-    /// # assert_eq!(spend(&session, "second").await?.as_deref(), Some("second"));
-    /// # Ok(()) });
-    /// ```
+    /// To give one item of a list to only one caller, use [`take_item`](Self::take_item).
     ///
     /// # Errors
     ///
@@ -100,8 +66,8 @@ impl SessionHandle {
 
     /// Works as [`SessionHandle::update`], with an asynchronous `f`. It may run several times, and
     /// on several servers at once: to spend a provider's token, use
-    /// [`refresh_once`](Self::refresh_once). `f` must not call `update` or `take`, which would wait
-    /// for this update's turn to end.
+    /// [`refresh_once`](Self::refresh_once). `f` must not call `update`, `take` or `take_item`,
+    /// which would wait for this update's turn to end.
     ///
     /// ```
     /// # test_example::visitor(async |session| {

@@ -21,6 +21,7 @@ pub(super) fn cases() -> Vec<Case> {
         two_requests_keep_each_others_entries,
         a_hundred_increments_beside_other_writes_make_a_hundred,
         of_eight_requests_that_take_an_entry_one_gets_it,
+        each_item_of_a_list_goes_to_one_request,
         a_taken_entry_stays_taken_if_its_handler_fails,
         fifty_sign_ins_at_once_leave_three_sessions_and_they_are_the_ones_listed,
         a_cookie_that_is_set_while_all_are_signed_out_works_exactly_if_it_is_listed,
@@ -132,6 +133,31 @@ async fn of_eight_requests_that_take_an_entry_one_gets_it(given: Given) {
     statuses.sort();
     assert_eq!(statuses, [200, 200, 200, 200, 200, 200, 200, 201]);
     assert_eq!(world.n(&visitor).await, None);
+}
+
+async fn each_item_of_a_list_goes_to_one_request(given: Given) {
+    let world = given.world().await;
+    let stored = world.play(post("/"), async |session| {
+        session.insert("tabs", &["a", "b"]).await?;
+        Ok(StatusCode::OK)
+    });
+    let visitor = cookie(&stored.await).unwrap();
+
+    let all_have_loaded = Arc::new(Barrier::new(4));
+    let requests = ["a", "a", "b", "b"].map(|wanted| {
+        let all_have_loaded = Arc::clone(&all_have_loaded);
+        world.play(with(post("/"), &visitor), async move |session| {
+            session.id().await?;
+            all_have_loaded.wait().await;
+
+            let taken = session.take_item("tabs", |tab: &String| tab == wanted);
+            Ok(taken.await?.unwrap_or_default())
+        })
+    });
+
+    let responses = join_all(requests).await;
+    let taken = join_all(responses.into_iter().map(text)).await;
+    assert_eq!(taken.concat(), "ab");
 }
 
 async fn a_taken_entry_stays_taken_if_its_handler_fails(given: Given) {
