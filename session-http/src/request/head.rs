@@ -89,6 +89,7 @@ names! {
     XForwardedProto = "x-forwarded-proto",
     HxBoosted = "hx-boosted",
     HxCurrentUrl = "hx-current-url",
+    HxPreloaded = "hx-preloaded",
     HxRequest = "hx-request",
     NextRouterPrefetch = "next-router-prefetch",
     TurboFrame = "turbo-frame",

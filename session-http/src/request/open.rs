@@ -157,6 +157,8 @@ impl Transport {
         let presented = presented
             .of_cookie(self.cookie.names())
             .as_prefetch(head.is_prefetch() || head.method == Method::HEAD)
+            // Not a full prefetch: applications may rely on signing in or out in htmx's preloads.
+            .leaving_flash_messages(head.all(Name::HxPreloaded).any(|value| value == b"true"))
             .with_origin(origin, detail);
 
         match request.verdict {

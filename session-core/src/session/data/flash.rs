@@ -142,7 +142,8 @@ impl SessionHandle {
     /// As [`SessionHandle::insert`].
     #[doc(alias = "flashes")]
     pub async fn flash_messages(&self) -> Result<Vec<FlashMessage>, SessionError> {
-        if self.opened().presented.prefetch {
+        let presented = &self.opened().presented;
+        if presented.prefetch || presented.leaves_flash_messages {
             return Ok(Vec::new());
         }
 

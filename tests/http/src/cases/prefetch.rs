@@ -2,7 +2,7 @@
 
 use http::{StatusCode, request};
 
-use crate::client::{assert_problem, get, set_cookies, text, with};
+use crate::client::{assert_problem, cookie, get, set_cookies, text, with};
 use crate::suite::Case;
 use crate::world::{Given, as_alice, sign_out};
 
@@ -11,6 +11,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_prefetch_signs_nobody_in,
         a_prefetch_signs_nobody_out,
         a_prefetch_takes_no_flash_message,
+        a_preload_of_htmx_can_sign_in_and_out,
     ]
 }
 
@@ -28,6 +29,12 @@ fn prefetch(path: &str) -> [request::Builder; 6] {
             .header(name, value)
             .header("sec-fetch-site", "none")
     })
+}
+
+fn htmx_preload(path: &str) -> request::Builder {
+    get(path)
+        .header("hx-preloaded", "true")
+        .header("sec-fetch-site", "same-origin")
 }
 
 /// SECURITY 45: Chromium says `none`, whatever page asked for the prefetch.
@@ -68,9 +75,19 @@ async fn a_prefetch_takes_no_flash_message(given: Given) {
             Ok(session.flashes().await?.join(" "))
         })
     };
-    for request in prefetch("/") {
+    for request in prefetch("/").into_iter().chain([htmx_preload("/")]) {
         assert_eq!(text(show(request).await).await, "");
     }
     assert_eq!(text(show(get("/")).await).await, "Saved.");
     assert_eq!(text(show(get("/")).await).await, "");
+}
+
+async fn a_preload_of_htmx_can_sign_in_and_out(given: Given) {
+    let world = given.world().await;
+    let alice = cookie(&world.play(htmx_preload("/link"), as_alice).await).unwrap();
+    assert_eq!(world.subject(&alice).await.as_deref(), Some("alice"));
+
+    let leave = with(htmx_preload("/leave"), &alice);
+    world.play(leave, sign_out).await;
+    assert_eq!(world.subject(&alice).await, None);
 }
