@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, mpsc};
 
-use session_tower::{BoxError, Event, ManualClock, SessionLayer, Sessions, Site};
+use session_tower::{BoxError, Event, ManualClock, SessionLayer, Sessions, Site, Subject, Users};
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
 use tokio::net::TcpListener;
@@ -37,6 +37,22 @@ impl Db {
         let mut notes = self.notes.lock().unwrap();
         notes.insert(user.name.clone(), text.to_owned());
         Ok(())
+    }
+}
+
+impl Users for Db {
+    type User = User;
+
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        self.users.load(id).await
+    }
+
+    fn id(user: &User) -> String {
+        test_example::Db::id(user)
+    }
+
+    fn stamp(user: &User) -> impl AsRef<[u8]> {
+        test_example::Db::stamp(user)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use dioxus::server::FullstackState;
+use dioxus::server::{FullstackState, render_handler};
 use http::{Method, Request};
 use session_tower::testing::TestApp;
 use test_recipes::{Browser, World, listen, recipe};
@@ -10,14 +10,16 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 
 recipe!("other-frameworks/dioxus-1.rs");
+recipe!("other-frameworks/dioxus-2.rs");
 
 #[tokio::test]
 async fn an_outage_is_a_503_and_no_sign_out() {
     let world = World::default();
     let router = axum::Router::new()
         .register_server_functions()
+        .fallback(render_handler)
         .layer(world.layer())
-        .with_state(FullstackState::headless());
+        .with_state(FullstackState::new(ServeConfig::new(), app));
     let app = TestApp::with_sessions(world.sessions.clone(), |_| router);
     let alice = app.signed_in("alice").await;
 
@@ -27,7 +29,12 @@ async fn an_outage_is_a_503_and_no_sign_out() {
     assert_eq!(visit.status(), 503);
     assert_eq!(alice.get("/api/me").await.status(), 503);
 
+    let page = alice.visit("/").await;
+    assert_eq!(page.status(), 503);
+    assert!(page.text().contains("Please try again"));
+
     world.store.heal();
+    assert!(alice.visit("/").await.text().contains("Hello, alice!"));
     assert_eq!(alice.get("/api/me").await.json::<String>(), "alice");
 }
 
@@ -35,7 +42,10 @@ async fn an_outage_is_a_503_and_no_sign_out() {
 async fn server_functions_have_the_session() {
     let (_, address) = listen().await;
     let assets = tempfile::tempdir().unwrap();
+    let data = tempfile::tempdir().unwrap();
     let mut server = Command::new(env!("CARGO_BIN_EXE_dioxus-app"))
+        .current_dir(&data)
+        .env("SESSION_STORE", "sqlite:sessions.db")
         .env("IP", address.ip().to_string())
         .env("PORT", address.port().to_string())
         .env("SITE_URL", "https://app.test")
@@ -60,6 +70,7 @@ async fn server_functions_have_the_session() {
         assert_eq!(response.body(), visits);
     }
     assert_eq!(browser.get("/api/me").await.status(), 401);
+    assert!(browser.get("/").await.body().contains("Please sign in."));
     assert_eq!(
         browser.post("cross-site", "/api/visit", "").await.status(),
         403

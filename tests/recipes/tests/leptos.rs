@@ -6,12 +6,26 @@ use axum::body::Body;
 use leptos::server_fn::ServerFn;
 use session_tower::Problem;
 use session_tower::testing::{Reply, TestApp, TestClient};
-use test_recipes::{Db, User, World, recipe};
+use test_recipes::{Db, World, recipe};
 
 recipe!("leptos/errors-1.rs");
 recipe!("leptos/the-server-1.rs");
 recipe!("leptos/server-functions-1.rs");
 recipe!("leptos/pages-1.rs");
+
+mod db {
+    pub use test_recipes::{Db, User};
+}
+
+#[expect(dead_code, reason = "`main` is only compiled")]
+mod program {
+    mod my_app {
+        pub(crate) use crate as app;
+        pub(crate) use crate::db;
+    }
+
+    test_recipes::recipe!("leptos/start-the-server-1.rs");
+}
 
 const EMAIL: &str = "alice@example.com";
 const TO_SIGN_IN: &str = "/sign-in?return_to=%2Faccount";
@@ -19,7 +33,7 @@ const TO_SIGN_IN: &str = "/sign-in?return_to=%2Faccount";
 /// Uses `Db` on every page, as an application's navigation bar may.
 fn shell(_: LeptosOptions) -> impl IntoView {
     expect_context::<Db>();
-    view! { <!DOCTYPE html> <html><head></head><body><App /></body></html> }
+    view! { <!DOCTYPE html> <html><head><MetaTags /></head><body><App /></body></html> }
 }
 
 /// One test, because Leptos loads no resources in the whole process while it lists the routes.
@@ -85,7 +99,7 @@ async fn a_failed_sign_in_is_explained(app: &TestApp) {
 }
 
 async fn a_sign_in_returns_to_the_requested_page(app: &TestApp) {
-    for address in ["/account?tab=2", "/account?q=a%20b%26c"] {
+    for address in ["/account?tab=2", "/account?q=a%20b%26c", "/account?q=%2541"] {
         let browser = app.client();
         let form = follow(&browser, browser.visit(address).await).await;
 
@@ -107,7 +121,12 @@ async fn a_sign_in_leads_to_no_other_site(app: &TestApp) {
 
 async fn every_page_shows_the_user(app: &TestApp) {
     let alice = app.signed_in("alice").await;
-    for (address, status) in [("/account", 200), ("/sign-in", 200), ("/unknown", 404)] {
+    for (address, status) in [
+        ("/", 200),
+        ("/account", 200),
+        ("/sign-in", 200),
+        ("/unknown", 404),
+    ] {
         let page = alice.visit(address).await;
         assert_eq!(page.status(), status);
         assert!(nav_bar(&page).contains(EMAIL), "{address}");

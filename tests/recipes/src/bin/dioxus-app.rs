@@ -2,7 +2,4 @@
 
 test_recipes::recipe!("other-frameworks/dioxus-1.rs");
 test_recipes::recipe!("other-frameworks/dioxus-2.rs");
-
-fn app() -> Element {
-    rsx! { "A page" }
-}
+test_recipes::recipe!("other-frameworks/dioxus-3.rs");
