@@ -10,6 +10,7 @@ mod firefox;
 mod htmx;
 mod lab;
 mod morning;
+mod once;
 mod other_sites;
 mod passkeys;
 mod people;
