@@ -248,8 +248,11 @@ async fn main() -> Result<(), BoxError> {
     let random = rand::random::<[u8; 32]>().map(|byte| format!("{byte:02x}"));
     let secret = env::var("SECRET").unwrap_or(random.concat());
 
+    let public = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let (_, port) = public.rsplit_once(':').ok_or("LISTEN needs a port")?;
+
     // `127.0.0.1`, the other examples' host, has no subdomains.
-    let parent = env::var("SITE_URL").unwrap_or("http://localhost:3000".into());
+    let parent = env::var("SITE_URL").unwrap_or(format!("http://localhost:{port}"));
     let parent = parent.replace("://127.0.0.1", "://localhost");
 
     let tenants = Tenants {
@@ -270,7 +273,6 @@ async fn main() -> Result<(), BoxError> {
         .route("/tenants/{name}", put(add_tenant))
         .with_state(tenants.clone());
 
-    let public = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let private = env::var("LISTEN_PRIVATE").unwrap_or("127.0.0.1:3001".into());
     let public = axum::serve(TcpListener::bind(public).await?, tenants.app());
     let private = axum::serve(TcpListener::bind(private).await?, operations);

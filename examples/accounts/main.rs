@@ -46,8 +46,14 @@ use self::db::Db;
 async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
 
+    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let (_, port) = address.rsplit_once(':').ok_or("LISTEN needs a port")?;
+    let site = match env::var_os("SITE_URL") {
+        None if cfg!(debug_assertions) => Site::new(&format!("http://127.0.0.1:{port}"))?,
+        _ => Site::from_env()?,
+    };
+
     let common_passwords = setting("COMMON_PASSWORDS")?.map(fs::read_to_string);
-    let site = Site::from_env()?;
     let (sessions, db) = open_databases().await?;
     let app = App {
         mailer: mailer(&site)?,
@@ -68,7 +74,6 @@ async fn main() -> Result<(), BoxError> {
         .visitor_timeouts(Timeouts::new(Duration::from_secs(60 * 60)))
         .build();
 
-    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", app.site.url("/"));
 

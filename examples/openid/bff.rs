@@ -62,12 +62,12 @@ impl Granted {
 async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
 
-    let provider = Provider::from_env().await?;
+    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let provider = Provider::from_env(&address).await?;
     let key = EncryptionKey::parse(&env::var("KEY").or(Err("KEY is not set"))?)?;
     let store = env::var("SESSION_STORE").unwrap_or("sqlite:bff-sessions.db".into());
     let store = Encrypted::builder(store_url::open(&store).await?, key).build();
 
-    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", provider.site.url("/"));
     Ok(axum::serve(listener, app(Sessions::new(store), provider)?).await?)

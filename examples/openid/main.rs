@@ -25,11 +25,11 @@ use self::provider::Provider;
 async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
 
-    let provider = Provider::from_env().await?;
+    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let provider = Provider::from_env(&address).await?;
     let store = env::var("SESSION_STORE").unwrap_or("sqlite:openid-sessions.db".into());
     let sessions = Sessions::new(store_url::open(&store).await?);
 
-    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", provider.site.url("/"));
     Ok(axum::serve(listener, app(sessions, provider)).await?)

@@ -55,13 +55,20 @@ pub struct Provider {
 }
 
 impl Provider {
-    pub async fn from_env() -> Result<Self, BoxError> {
+    /// In development, the site has the port of `address`, on which the server listens.
+    pub async fn from_env(address: &str) -> Result<Self, BoxError> {
+        let (_, port) = address.rsplit_once(':').ok_or("LISTEN needs a port")?;
+        let site = match env::var_os("SITE_URL") {
+            None if cfg!(debug_assertions) => Site::new(&format!("http://127.0.0.1:{port}"))?,
+            _ => Site::from_env()?,
+        };
+
         let variable = |name| env::var(name).map_err(|_| format!("{name} is not set"));
         let issuer = variable("ISSUER")?;
         let id = variable("CLIENT_ID")?;
         let secret = variable("CLIENT_SECRET")?;
 
-        let provider = Self::discover(Site::from_env()?, &issuer, &id, &secret).await;
+        let provider = Self::discover(site, &issuer, &id, &secret).await;
         provider.map_err(|error| {
             tracing::error!(error, "discovery failed");
             format!("cannot use the identity provider at {issuer}").into()

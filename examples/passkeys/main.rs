@@ -40,9 +40,12 @@ const MAX_BODY: usize = 32 << 10;
 async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
 
+    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
+    let (_, port) = address.rsplit_once(':').ok_or("LISTEN needs a port")?;
+
     // The library's default is `127.0.0.1`, but WebAuthn refuses IP addresses.
     let site = match env::var_os("SITE_URL") {
-        None if cfg!(debug_assertions) => Site::new("http://localhost:3000")?,
+        None if cfg!(debug_assertions) => Site::new(&format!("http://localhost:{port}"))?,
         _ => Site::from_env()?,
     };
     let cookie_key = match env::var_os("COOKIE_KEY") {
@@ -61,7 +64,6 @@ async fn main() -> Result<(), BoxError> {
         .visitor_timeouts(Timeouts::new(24 * HOUR).with_idle(HOUR))
         .build();
 
-    let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", app.site.url("/"));
     Ok(axum::serve(listener, router(sessions, app)).await?)

@@ -184,7 +184,8 @@ async fn in_development_the_tenants_are_below_localhost() {
     for site_url in [None, Some("http://127.0.0.1:3000")] {
         let (_example, address) = start_example(site_url);
         let user = Browser::new(&address, &Authority::new());
-        user.sign_in("http://acme.localhost:3000", "set-cookie: id=")
+        let (_, port) = site_url.unwrap_or(&address).rsplit_once(':').unwrap();
+        user.sign_in(&format!("http://acme.localhost:{port}"), "set-cookie: id=")
             .await;
     }
 }

@@ -26,9 +26,12 @@ fn start(folder: &TempDir, settings: &[(&str, &str)]) -> Result<String, String> 
 }
 
 #[test]
-fn it_starts_on_localhost_without_any_setting() {
+fn it_starts_on_localhost_at_the_port_that_it_listens_on() {
     let folder = TempDir::new().unwrap();
-    assert_eq!(start(&folder, &[]).unwrap(), "http://localhost:3000/");
+    let port = test_servers::free_port();
+    let address = start(&folder, &[("LISTEN", &format!("127.0.0.1:{port}"))]);
+    assert_eq!(address.unwrap(), format!("http://localhost:{port}/"));
+    assert!(start(&folder, &[]).is_ok());
 
     for file in ["passkeys.db", "passkeys-sessions.db"] {
         assert!(folder.path().join(file).exists(), "{file}");
