@@ -79,7 +79,8 @@ fn describe(saved: &SavedPasskey, is_only: bool) -> Markup {
             }
         }
         @if !is_only {
-            form action={ "/passkeys/" (saved.id) "/remove" } data-passkey="remove" {
+            form action={ "/passkeys/" (saved.id) "/remove" } data-passkey="remove"
+                data-confirm={ "Remove the passkey “" (saved.name) "”? You cannot undo this." } {
                 button aria-label={ "Remove " (saved.name) } { "Remove" }
             }
         }

@@ -32,13 +32,14 @@ addEventListener("submit", async (event) => {
   if (!form.dataset.passkey) return;
   event.preventDefault();
   if (isBusy) return;
+  if (form.dataset.confirm && !confirm(form.dataset.confirm)) return;
 
   // A page can run only one ceremony at a time.
   autofill?.abort();
   setBusy(form, true);
   try {
     const answer = form.dataset.passkey === "remove" ? {} : await runCeremony(form, {});
-    await finish(form, answer);
+    await finish(form, { ...Object.fromEntries(new FormData(form)), ...answer });
   } catch (error) {
     fail(form, error);
   }
@@ -63,6 +64,7 @@ addEventListener("focusin", async (event) => {
   autofill = null;
   if (!answer || isBusy) return;
 
+  // The name is not sent: the user may have typed only its beginning before they picked a passkey.
   setBusy(form, true);
   await finish(form, answer).catch((error) => fail(form, error));
 });

@@ -1,12 +1,14 @@
 //! Signing in with a passkey, confirming with one, and signing out.
 
 use axum::Json;
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect};
 use axum::routing::{get, post};
 use maud::html;
+use serde::Deserialize;
 use session_tower::{Current, FlashLevel, Session, SignInQuery};
 
-use super::app::{FACTOR, NextPage, Routes, Shared};
+use super::app::{FACTOR, Failure, NextPage, Routes, Shared};
 use super::assertion::{self, Assertion, Begun};
 use super::db::User;
 use super::pages::{Reply, show};
@@ -22,7 +24,7 @@ pub fn routes() -> Routes {
 
 async fn page(session: Session, query: SignInQuery) -> Reply {
     if session.subject().await?.is_none() {
-        // The field is there for the browser's autofill. The passkey itself names the user.
+        // The browser's autofill needs a field. It can stay empty, as a passkey names its user.
         let body = html! {
             form action="/sign-in" data-passkey="get" {
                 label {
@@ -51,13 +53,29 @@ async fn begin_sign_in(session: Session, app: Shared) -> Begun {
     assertion::begin(&session, &app, None).await
 }
 
+#[derive(Deserialize)]
+struct SignInForm {
+    #[serde(default)]
+    name: String,
+    #[serde(flatten)]
+    answer: Assertion,
+}
+
 async fn sign_in(
     session: Session,
     app: Shared,
     query: SignInQuery,
-    Json(answer): Json<Assertion>,
+    Json(form): Json<SignInForm>,
 ) -> NextPage {
-    let user = assertion::identify(&session, &app, &answer).await?;
+    let user = assertion::identify(&session, &app, &form.answer).await?;
+
+    // Checked only now: a challenge for a name would show anybody the ids of that user's passkeys.
+    let name = form.name.trim();
+    if !name.is_empty() && !name.eq_ignore_ascii_case(&user.name) {
+        let text = "That passkey is for another name. Pick another one, or leave the name empty.";
+        return Err(Failure::Refused(StatusCode::UNPROCESSABLE_ENTITY, text));
+    }
+
     session.sign_in_as(&user).factor(FACTOR).await?;
     Ok(Json(query.return_to.clone()))
 }

@@ -41,6 +41,21 @@ async fn a_sign_in_returns_to_the_requested_page_and_never_to_another_site() {
 }
 
 #[tokio::test]
+async fn a_sign_in_with_a_name_needs_that_users_passkey() {
+    let site = Deployment::start().await;
+    let (_, passkey) = site.sign_up("alice").await;
+
+    for (name, status) in [("bob", 422), (" Alice ", 200), ("", 200)] {
+        let mut browser = site.browser();
+        let mut answer = browser.answer("/sign-in", &passkey).await;
+        answer["name"] = json!(name);
+
+        assert_eq!(browser.post("/sign-in", &answer).await.status, status);
+        assert_eq!(browser.user().await.is_some(), status == 200);
+    }
+}
+
+#[tokio::test]
 async fn a_passkey_keeps_working_when_its_provider_starts_or_stops_syncing_it() {
     let site = Deployment::start().await;
     let (_, mut passkey) = site.sign_up("alice").await;

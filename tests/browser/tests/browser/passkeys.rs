@@ -80,14 +80,25 @@ async fn replace_the_passkey(live: &Deployment, tab: &Tab, laptop: Authenticator
         .await;
     fits(tab, "passkeys-two").await;
 
-    // A page that was left open asks for a passkey again, and comes back.
+    // The user cancels the question.
     let remove = "li:first-child button";
+    tab.shows("window.confirm = text => (window.question = text, false); true")
+        .await;
+    tab.click(remove).await;
+    tab.shows("window.question?.startsWith('Remove the passkey')")
+        .await;
+    assert!(tab.holds("!isBusy").await);
+
+    // A page that was left open asks for a passkey again, and comes back.
+    let agree = "window.confirm = () => true; true";
+    tab.shows(agree).await;
     live.clock.advance(6 * MINUTE);
     tab.submit(remove).await;
     tab.reads("h1", "Confirm that it is you").await;
     tab.submit("button").await;
 
     // A double click sends one request.
+    tab.shows(agree).await;
     let twice = format!(
         "let requests = 0;
          const send = fetch;
@@ -156,6 +167,11 @@ async fn the_page_says_what_went_wrong() {
     tab.fill("[name=name]", "Alice").await;
     tab.shows("window.mediation === 'conditional'").await;
     tab.execute(presence(true)).await;
+    tab.click("button").await;
+    tab.says("That passkey is for another name").await;
+
+    tab.shows("document.querySelector('[name=name]').value = '<b>alice'; true")
+        .await;
     tab.click("button").await;
     tab.says("You are signed in").await;
     chromium.close().await;
