@@ -21,6 +21,7 @@ pub(super) const KINDS: &[Kind] = &[
     (2, |g| Move::CrossWrites(g.browser(), g.rng.bool())),
     (2, |g| Move::TwoUpdates(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoTakes(g.browser(), g.rng.u8(..))),
+    (2, |g| Move::TwoItemTakes(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoRefreshes(g.browser(), g.rng.u8(..))),
     (2, |g| Move::RefreshEntry(g.device())),
     (3, |g| Move::Renew(g.device())),

@@ -40,6 +40,8 @@ pub(crate) enum Move {
     TwoUpdates(Device, u8),
     /// Two tabs take one entry at once.
     TwoTakes(Device, u8),
+    /// The same for one item of a list.
+    TwoItemTakes(Device, u8),
     /// Two tabs refresh a provider's token at once.
     TwoRefreshes(Device, u8),
     /// One request does so.
@@ -253,6 +255,7 @@ impl Move {
                     | Self::CrossWrites(..)
                     | Self::TwoUpdates(..)
                     | Self::TwoTakes(..)
+                    | Self::TwoItemTakes(..)
                     | Self::TwoRefreshes(..)
                     | Self::SignInRace(..)
                     | Self::EnterCode(_, Code::Wrong(2..))

@@ -209,7 +209,10 @@ impl<'a> Player<'a> {
             Move::CrossWrites(browser, updates) => self.cross_writes(browser, updates).await,
             Move::TwoUpdates(browser, seed) => self.two_updates(browser, seed).await,
 
-            Move::TwoTakes(browser, seed) => self.two_takes(browser, seed).await,
+            Move::TwoTakes(browser, seed) => self.two_takes(browser, seed, take::Part::Entry).await,
+            Move::TwoItemTakes(browser, seed) => {
+                self.two_takes(browser, seed, take::Part::Item).await
+            }
             Move::TwoRefreshes(browser, seed) => self.two_refreshes(browser, seed).await,
             Move::RefreshEntry(device) => self.refresh_entry(device).await,
             Move::Renew(browser) => self.renew(browser).await,

@@ -1,11 +1,43 @@
 //! Moves that take a value which must work once.
 
-use session_core::SessionHandle;
+use session_core::{SessionError, SessionHandle};
 
 use super::Player;
 use super::request::{NOTE, Route};
 use crate::model::{Checked, Truth, ensure};
 use crate::moves::Device;
+
+const VOUCHERS: [u32; 3] = [1, 2, 3];
+
+/// The part of [`VOUCHERS`] that two tabs want.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Part {
+    Entry,
+    Item,
+}
+
+impl Part {
+    async fn take(
+        self,
+        session: &SessionHandle,
+        key: &str,
+    ) -> Result<Option<Vec<u32>>, SessionError> {
+        match self {
+            Self::Entry => session.take(key).await,
+            Self::Item => {
+                let item = session.take_item(key, |item: &u32| *item == 2).await?;
+                Ok(item.map(|item| vec![item]))
+            }
+        }
+    }
+
+    const fn expected(self) -> &'static [u32] {
+        match self {
+            Self::Entry => &VOUCHERS,
+            Self::Item => &[2],
+        }
+    }
+}
 
 impl Player<'_> {
     pub(super) async fn take_note(&mut self, device: Device) -> Checked {
@@ -40,18 +72,21 @@ impl Player<'_> {
         Ok(())
     }
 
-    pub(super) async fn two_takes(&mut self, browser: Device, seed: u8) -> Checked {
+    pub(super) async fn two_takes(&mut self, browser: Device, seed: u8, part: Part) -> Checked {
         let name = self.new_note("voucher ");
-        narrate!(self, "{browser} takes {name:?}, in two tabs at once");
+        narrate!(
+            self,
+            "{browser} takes {name:?} ({part:?}), in two tabs at once"
+        );
         let key = name.clone();
-        let insert = async move |session: SessionHandle, _| session.insert(&*key, &1).await;
+        let insert = async move |session: SessionHandle, _| session.insert(&*key, &VOUCHERS).await;
         let stored = self.request(browser, Route::Post, insert).await?;
         let is_stored = self.expect_page("a write", &stored)? == Truth::Yes;
         let holder = stored.opened.or(stored.created).filter(|_| is_stored);
 
         let send = |player: &mut Self, _| {
             let key = name.clone();
-            let take = async move |session: SessionHandle, _| session.take::<u32>(&*key).await;
+            let take = async move |session: SessionHandle, _| part.take(&session, &key).await;
             player.send(browser, Route::Post, take)
         };
         let mut results = Vec::new();
@@ -61,8 +96,11 @@ impl Player<'_> {
             results.push((tab.opened, tab.value));
         }
 
-        let winners = results.iter().filter(|(_, value)| *value == Some(Some(1)));
-        ensure!(winners.count() <= 1, "a value is taken twice");
+        let mut taken = results.iter().filter_map(|(_, value)| value.clone()?);
+        let is_expected = taken.next().is_none_or(|value| value == part.expected());
+        ensure!(is_expected, "a take returns the wrong value");
+        ensure!(taken.next().is_none(), "a value is taken twice");
+
         let found_nothing = |result: &_| *result == (holder, Some(None));
         ensure!(
             holder.is_none() || !results.iter().all(found_nothing),
