@@ -115,9 +115,13 @@ impl SessionHandle {
     /// that is yet to be ended in the store.
     fn leave_session(&self, keep: &Keep) -> Option<Leaving> {
         let max = self.sessions().shared.visitor_bytes;
-        self.state(|state| {
+        let mut has_dropped = false;
+        let leaving = self.state(|state| {
             let leaving = Leaving::of(state.live(), state.orphaned.clone());
-            let kept = within_size(keep.of(state.entries()), max);
+            let wanted = keep.of(state.entries());
+            let count = wanted.len();
+            let kept = within_size(wanted, max);
+            has_dropped = kept.len() < count;
 
             // Kept until the store has ended it, so that a second call can try again.
             state.orphaned = leaving.clone().map(|leaving| (leaving.id, leaving.record));
@@ -126,7 +130,12 @@ impl SessionHandle {
                 .into_iter()
                 .fold(Change::new(), |change, (name, text)| change.set(name, text));
             leaving
-        })
+        });
+
+        if has_dropped {
+            self.log_dropped_entries("sign-out");
+        }
+        leaving
     }
 
     /// Ends the presented sessions that a cluster reports as absent: see `Sessions::end_absent`.
