@@ -22,6 +22,7 @@ use session_core::store::{
 use session_core::{JsonText, Timeouts};
 use store_mysql::MySqlStore;
 use store_sqlite::SqliteStore;
+use test_example::Tier;
 use test_support::mysql::Tables;
 use test_support::sqlite::File;
 use test_support::time::TIME_LIMIT;
@@ -43,7 +44,7 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     let kills = std::env::var("SESSION_TEST_KILLS").ok();
-    let is_release = std::env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier == "release");
+    let is_release = Tier::for_sample() == Some(Tier::Release);
     let kills = kills.map_or(if is_release { 200 } else { 40 }, |kills| {
         kills.parse().expect("a number")
     });

@@ -25,6 +25,7 @@ mod reference;
 mod releases;
 mod runner;
 mod rust_version;
+mod schedule;
 mod selection;
 mod servers;
 mod soak;
@@ -32,6 +33,8 @@ mod statements;
 mod steps;
 mod suites;
 mod targets;
+#[allow(dead_code, unreachable_pub, reason = "the tests share this file")]
+#[path = "../../tests/example/src/tier.rs"]
 mod tier;
 mod tools;
 mod workspace;

@@ -10,7 +10,7 @@ use crate::programs::{self, Build, Program};
 use crate::steps::Report;
 use crate::tier::Tier;
 use crate::workspace::Workspace;
-use crate::{files, process};
+use crate::{files, process, schedule};
 
 /// The results that need no second run.
 #[derive(Debug, Default)]
@@ -35,7 +35,7 @@ impl PlainRun {
         for program in &build.programs {
             let file = program.file.file_name().unwrap_or_default();
             let heading = format!("{})", file.to_string_lossy());
-            if build.with_all_features.contains(&program.package) && !reads_the_tier(program) {
+            if build.with_all_features.contains(&program.package) {
                 let report = complete_report(&output, &heading, &program.label());
                 run.programs
                     .extend(report.map(|report| (program.label(), report)));
@@ -61,9 +61,10 @@ impl PlainRun {
 fn build_before(workspace: &Workspace, log: &Path) -> Result<Build, String> {
     let mut command = programs::linted_test(workspace);
     command.args(["--no-run", "--quiet", "--message-format", "json"]);
+    let schedule = schedule::all(workspace)?;
     let mut build = Build::default();
     process::read(&mut command, |line| {
-        build.add(line, workspace);
+        build.add(line, &schedule);
     })?;
 
     let modified = |file: &Path| fs::metadata(file).and_then(|file| file.modified()).ok();
@@ -74,13 +75,6 @@ fn build_before(workspace: &Workspace, log: &Path) -> Result<Build, String> {
     Ok(build)
 }
 
-/// Returns true if the program may do more in a higher tier, as simulations play more seeds.
-fn reads_the_tier(program: &Program) -> bool {
-    let sources = files::find(&program.sources, "rs");
-    let mut texts = sources.iter().flat_map(fs::read_to_string);
-    texts.any(|text| text.contains(Tier::VARIABLE))
-}
-
 /// The result under the heading that ends with `heading`, if all that applies ran and passed.
 fn complete_report(output: &str, heading: &str, label: &str) -> Option<Report> {
     let is_heading = |line: &str| crate::counts::program(line).is_some();
@@ -89,6 +83,9 @@ fn complete_report(output: &str, heading: &str, label: &str) -> Option<Report> {
 
     let mut counts = Counts::of(label);
     for line in lines.take_while(|line| !is_heading(line)) {
+        if line.contains(Tier::SAMPLE_NOTE) {
+            return None;
+        }
         counts.add(line);
     }
     if counts.filtered_out > 0 {
@@ -151,5 +148,8 @@ test result: ok. 4 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; fini
             let counts = report.map(|report| (report.passed, report.ignored));
             assert_eq!(counts, expected, "{case}");
         }
+
+        let sample = OUTPUT.replace("test a ... ok", Tier::SAMPLE_NOTE);
+        assert_eq!(complete_report(&sample, "http-01)", "app/http"), None);
     }
 }

@@ -10,10 +10,11 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use cargo_metadata::{Artifact, Package};
+use cargo_metadata::Artifact;
 
 use crate::counts::{Counts, Line};
 use crate::process::{self, now};
+use crate::schedule::{self, Scheduled};
 use crate::selection;
 use crate::steps::{Context, Report};
 use crate::tier::Tier;
@@ -28,10 +29,9 @@ pub(crate) struct Program {
     pub(crate) package: String,
     pub(crate) name: String,
     pub(crate) kind: Kind,
+    pub(crate) step: &'static str,
     pub(crate) tier: Tier,
     pub(crate) file: PathBuf,
-    /// The folder of its main source file.
-    pub(crate) sources: PathBuf,
     /// The folder of its package, which is its working directory, as under `cargo test`.
     folder: PathBuf,
 }
@@ -101,9 +101,10 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
     let mut command = cargo_test(context);
     command.args(selection::arguments(context)?);
     command.args(["--no-run", "--message-format", "json-render-diagnostics"]);
+    let schedule = schedule::all(&context.workspace)?;
     let mut build = Build::default();
     process::read(&mut command, |line| {
-        if !build.add(line, &context.workspace) {
+        if !build.add(line, &schedule) {
             println!("{line}");
         }
     })
@@ -116,7 +117,7 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
 
 impl Build {
     /// Takes the next line of cargo's output into account; `false` when it is meant for people.
-    pub(crate) fn add(&mut self, line: &str, workspace: &Workspace) -> bool {
+    pub(crate) fn add(&mut self, line: &str, schedule: &[Scheduled<'_>]) -> bool {
         if !line.starts_with('{') {
             // "warning: `session-core` (lib test) generated 2 warnings"
             let warning = line.strip_prefix("warning: `");
@@ -126,21 +127,26 @@ impl Build {
             return false;
         }
         if let Ok(artifact) = serde_json::from_str::<Artifact>(line)
-            && let Some(member) = workspace.members().find(|it| it.id == artifact.package_id)
+            && let Some(scheduled) = schedule.iter().find(|scheduled| {
+                scheduled.package.id == artifact.package_id
+                    && scheduled.target.name == artifact.target.name
+                    && scheduled.target.kind == artifact.target.kind
+            })
         {
+            let member = scheduled.package;
             if artifact.features.len() == member.features.len() {
                 self.with_all_features.insert(member.name.to_string());
             }
-            self.programs.extend(program(artifact, member, workspace));
+            self.programs.extend(program(artifact, scheduled));
         }
         true
     }
 }
 
 /// The program that cargo built, unless it is a library, an example or a benchmark.
-fn program(artifact: Artifact, package: &Package, workspace: &Workspace) -> Option<Program> {
+fn program(artifact: Artifact, scheduled: &Scheduled<'_>) -> Option<Program> {
     let target = artifact.target;
-    let tier = Tier::of(workspace, package, &target).ok()?;
+    let package = scheduled.package;
     let kind = match artifact.profile.test {
         true if target.is_test() => Kind::Integration,
         true if target.is_lib() || target.is_bin() => Kind::Unit,
@@ -151,9 +157,9 @@ fn program(artifact: Artifact, package: &Package, workspace: &Workspace) -> Opti
         package: package.name.to_string(),
         name: target.name,
         kind,
-        tier,
+        step: scheduled.step,
+        tier: scheduled.tier,
         file: artifact.executable?.into(),
-        sources: target.src_path.parent()?.into(),
         folder: package.manifest_path.parent()?.into(),
     })
 }
@@ -291,33 +297,23 @@ mod tests {
 
     #[test]
     fn the_programs_of_members_are_found_in_the_output_of_cargo() {
+        let workspace = Workspace::load().expect("cargo metadata");
+        let schedule = schedule::all(&workspace).expect("valid");
+        let mut members = workspace.members();
+        let admin = members.find(|member| member.name == "session-admin");
+        let admin = admin.expect("a member").id.repr.as_str();
+
         let mut build = Build::default();
-        for (name, kind, test) in [
-            ("app", "lib", true),
-            ("http", "test", true),
-            ("app", "bin", false),
-            ("speed", "bench", true),
-            ("show", "example", false),
+        for (package, name, kind, test, expected) in [
+            (admin, "session_admin", "lib", true, Some(Kind::Unit)),
+            (admin, "manual", "test", true, Some(Kind::Integration)),
+            (admin, "sessions", "bin", false, Some(Kind::Binary)),
+            (admin, "end_all", "bench", true, None),
+            ("dependency", "sessions", "bin", false, None),
         ] {
-            assert!(build.add(&artifact("app", name, kind, test), &example()));
+            assert!(build.add(&artifact(package, name, kind, test), &schedule));
+            assert_eq!(build.programs.pop().map(|program| program.kind), expected);
         }
-        build.add(
-            &artifact("dep", "of_the_dependency", "bin", false),
-            &example(),
-        );
-        let found: Vec<_> = build
-            .programs
-            .iter()
-            .map(|program| (program.label(), program.kind))
-            .collect();
-        assert_eq!(
-            found,
-            [
-                ("app".to_owned(), Kind::Unit),
-                ("app/http".to_owned(), Kind::Integration),
-                ("app/app".to_owned(), Kind::Binary)
-            ]
-        );
     }
 
     #[test]
@@ -328,7 +324,7 @@ mod tests {
             "warning: `session-core` (lib test) generated 2 warnings",
             "    Finished `test` profile [unoptimized + debuginfo] target(s) in 1.2s",
         ] {
-            assert!(!build.add(line, &example()), "{line} is for people");
+            assert!(!build.add(line, &[]), "{line} is for people");
         }
         assert_eq!(
             build.warnings,
@@ -366,9 +362,9 @@ mod tests {
             package: "app".to_owned(),
             name: name.to_owned(),
             kind: Kind::Integration,
+            step: "integration",
             tier: Tier::Quick,
             file,
-            sources: "/".into(),
             folder: "/".into(),
         }
     }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use cargo_metadata::{Package, Target};
 
-use crate::files;
 use crate::steps::Context;
-use crate::tier::{Tier, test_programs};
+use crate::tier::Tier;
+use crate::{files, schedule};
 
 /// The arguments for `cargo test --workspace`.
 ///
@@ -23,23 +23,32 @@ pub(crate) fn arguments(context: &Context) -> Result<BTreeSet<String>, String> {
         if matches!(member.targets.as_slice(), [only] if only.is_lib() && !only.test) {
             arguments.insert(format!("--exclude={}", member.name));
         }
+    }
 
-        for target in &member.targets {
-            let tier = Tier::of(&context.workspace, member, target)?;
-            if tier > context.tier && !has_changed(context, member, target) {
-                continue;
-            }
+    for scheduled in schedule::all(&context.workspace)? {
+        let target = scheduled.target;
+        if scheduled.tier > context.tier && !has_changed(context, scheduled.package, target) {
+            continue;
+        }
 
-            if target.is_test() {
-                arguments.insert(format!("--test={}", target.name));
-            } else if target.is_bin() && target.test {
-                arguments.insert(format!("--bin={}", target.name));
-            } else if target.is_example() {
-                arguments.insert(format!("--example={}", target.name));
-            }
+        if target.is_test() {
+            arguments.insert(format!("--test={}", target.name));
+        } else if target.is_bench() {
+            arguments.insert(format!("--bench={}", target.name));
+        } else if target.is_bin() && target.test {
+            arguments.insert(format!("--bin={}", target.name));
+        } else if target.is_example() {
+            arguments.insert(format!("--example={}", target.name));
         }
     }
     Ok(arguments)
+}
+
+/// The steps that have programs in this run, which includes the `ci` tests of changed packages.
+pub(crate) fn steps(context: &Context) -> Result<BTreeSet<&'static str>, String> {
+    let mut schedule = schedule::all(&context.workspace)?;
+    schedule.retain(|scheduled| context.runs(&scheduled.package.name, scheduled.tier));
+    Ok(schedule.iter().map(|scheduled| scheduled.step).collect())
 }
 
 /// Returns true if a program of a higher tier may have code that is not linted yet.
@@ -57,7 +66,8 @@ fn has_changed(context: &Context, package: &Package, program: &Target) -> bool {
     };
 
     // Cargo builds a package's binaries only along with one of its test programs.
-    let main_file = if test_programs(package).count() == 1 {
+    let tests = package.targets.iter().filter(|target| target.is_test());
+    let main_file = if tests.count() == 1 {
         &package.manifest_path
     } else {
         &program.src_path
@@ -92,6 +102,16 @@ mod tests {
         assert!(!has(&quick, "--test=mysql"));
         quick.changed.insert("store-mysql".to_owned());
         assert!(has(&quick, "--test=multi_primary"));
+    }
+
+    #[test]
+    fn a_changed_package_gets_its_own_tests_of_ci_and_no_others() {
+        let mut quick = context(Tier::Quick);
+        quick.changed = ["store-redis", "browser-tests"].map(str::to_owned).into();
+
+        let expected = ["integration", "suite", "system", "unit"];
+        assert_eq!(steps(&quick), Ok(expected.into()));
+        assert!(!quick.runs("store-redis", Tier::Release) && !quick.runs("demo", Tier::Ci));
     }
 
     #[test]

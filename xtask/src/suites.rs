@@ -1,6 +1,5 @@
 //! The steps that run tests.
 
-use std::collections::BTreeSet;
 use std::env;
 use std::process::Command;
 use std::time::Duration;
@@ -14,35 +13,8 @@ use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::tools::{CHROMIUM, COMPOSE, HTMX, OPENID_SERVER, OTHER_MYSQL, OTHER_REDIS, Tool};
 
-/// The programs that run the conformance suite, on all our stores and on one written from the
-/// documentation alone; and those that run the HTTP suite, on each framework.
-const SUITES: [(&str, &str); 4] = [
-    ("session-conformance", STORES),
-    ("third-party-store", "conformance"),
-    ("session-tower", "http"),
-    ("session-actix", "http"),
-];
-
-/// The package of the examples that releases showed.
-const OLD_PROGRAMS: &str = "compat-programs";
-
 /// The suite on all our stores. The name of a case begins with that of its store.
 const STORES: &str = "stores";
-
-/// The package of the tests that need a browser.
-const BROWSER: &str = "browser-tests";
-
-/// The name of the test programs that need a Docker engine, in any package.
-const CONTAINERS: &str = "containers";
-
-/// The program that follows the operator's manual on the demo.
-const OPERATIONS: &str = "operations";
-
-/// The package of the tests against earlier releases.
-const RELEASES: &str = "compat-data";
-
-/// Its test of servers side by side, which builds the old ones.
-const TOGETHER: &str = "together";
 
 /// The package whose ignored tests need root, which the quick tier does not ask for.
 const NEEDS_ROOT: &str = "store-sqlite";
@@ -67,32 +39,26 @@ const WITH_PROGRAMS: [&str; 1] = ["--include-ignored"];
 /// Chooses the tests that measure time, which no other step runs.
 const TIMING: [&str; 4] = ["--ignored", "timing::", "--test-threads", "1"];
 
-pub(crate) fn unit(context: &Context) -> Report {
-    let is_unit = |program: &Program| program.kind == Kind::Unit;
-    run(context, is_unit, &WITH_PROGRAMS, &Vec::new())
+pub(crate) fn unit(context: &Context, programs: &[&Program]) -> Report {
+    run(context, programs, &WITH_PROGRAMS, &Vec::new())
 }
 
-pub(crate) fn suite(context: &Context) -> Report {
+pub(crate) fn suite(context: &Context, programs: &[&Program]) -> Report {
     with_servers(context, &Choice::Usual, |variables| {
-        run(context, is_suite, &MANY_AT_ONCE, variables)
+        run(context, programs, &MANY_AT_ONCE, variables)
     })
 }
 
-pub(crate) fn integration(context: &Context) -> Report {
-    ordinary(context, Tier::Quick, &Vec::new())
+pub(crate) fn integration(context: &Context, programs: &[&Program]) -> Report {
+    ordinary(context, programs, &Vec::new())
 }
 
-pub(crate) fn system(context: &Context) -> Report {
-    with_openid_server(context, |tools| ordinary(context, Tier::Ci, tools))
+pub(crate) fn system(context: &Context, programs: &[&Program]) -> Report {
+    with_openid_server(context, |tools| ordinary(context, programs, tools))
 }
 
-pub(crate) fn operations(context: &Context) -> Report {
-    let is_chosen = |program: &Program| program.name == OPERATIONS;
-    run(context, is_chosen, &[], &Vec::new())
-}
-
-pub(crate) fn soak(context: &Context) -> Report {
-    ordinary(context, Tier::Release, &Vec::new())
+pub(crate) fn operations(context: &Context, programs: &[&Program]) -> Report {
+    run(context, programs, &[], &Vec::new())
 }
 
 /// The simulation of whole nodes, of which the step `unit` plays a sample.
@@ -103,62 +69,30 @@ pub(crate) fn stories(context: &Context) -> Report {
         ("CLUSTER_STORIES", "200".into()),
     ];
     let arguments = ["--include-ignored", "a_cluster_survives"];
-    run(context, is_chosen, &arguments, &all)
+    run(context, &context.tests(is_chosen), &arguments, &all)
 }
 
-/// Runs the test programs of one tier that no other step is for.
-fn ordinary(context: &Context, tier: Tier, tools: &Variables) -> Report {
-    let is_chosen = |program: &Program| {
-        program.kind == Kind::Integration
-            && program.tier == tier
-            && !is_suite(program)
-            && ![CONTAINERS, OPERATIONS].contains(&program.name.as_str())
-            && ![BROWSER, RELEASES, OLD_PROGRAMS].contains(&program.package.as_str())
-    };
+/// Runs test programs on shared servers.
+fn ordinary(context: &Context, programs: &[&Program], tools: &Variables) -> Report {
     with_servers(context, &Choice::Usual, |variables| {
         // Most of these tests wait. A program may choose another number for itself.
         let threads = [("RUST_TEST_THREADS", "4".into())];
         let variables = [&variables[..], &threads, tools].concat();
-        if context.tier > Tier::Quick || tier > Tier::Quick {
-            return run(context, is_chosen, &WITH_PROGRAMS, &variables);
-        }
 
-        let needs_root = |program: &Program| is_chosen(program) && program.package == NEEDS_ROOT;
-        let is_other = |program: &Program| is_chosen(program) && program.package != NEEDS_ROOT;
-        let others = run(context, is_other, &WITH_PROGRAMS, &variables);
-        others.and(run(context, needs_root, &[], &variables))
+        let (without_root, others): (Vec<_>, Vec<_>) = programs
+            .iter()
+            .partition(|program| context.tier == Tier::Quick && program.package == NEEDS_ROOT);
+        let report = run(context, &others, &WITH_PROGRAMS, &variables);
+        if without_root.is_empty() {
+            return report;
+        }
+        report.and(run(context, &without_root, &[], &variables))
     })
-}
-
-/// The steps that run the changed packages' test programs of the tier `ci`.
-pub(crate) fn steps_for_changes(context: &Context) -> BTreeSet<&'static str> {
-    let workspace = &context.workspace;
-    let mut steps = BTreeSet::new();
-    for member in workspace.members() {
-        let package = member.name.as_str();
-        if !context.changed.contains(package) {
-            continue;
-        }
-
-        for target in &member.targets {
-            if target.is_test() && Tier::of(workspace, member, target) == Ok(Tier::Ci) {
-                steps.insert(match package {
-                    RELEASES | OLD_PROGRAMS => "recorded",
-                    _ if SUITES.contains(&(package, &target.name)) => "suite",
-                    _ => "system",
-                });
-            }
-        }
-    }
-    steps
 }
 
 /// The tests that measure time, with nothing beside them.
 pub(crate) fn timing(context: &Context) -> Report {
-    let programs = context.programs().into_iter().flatten();
-    let tests =
-        programs.filter(|program| program.kind != Kind::Binary && program.name != CONTAINERS);
-    let tests: Vec<_> = tests.collect();
+    let tests = context.tests(|program| program.step != "containers");
     with_servers(context, &Choice::Usual, |servers| {
         match browser_variables(context) {
             Ok(browser) => programs::run(
@@ -174,35 +108,26 @@ pub(crate) fn timing(context: &Context) -> Report {
 }
 
 /// The tests of what was recorded of earlier releases.
-pub(crate) fn recorded(context: &Context) -> Report {
+pub(crate) fn recorded(context: &Context, programs: &[&Program]) -> Report {
     with_openid_server(context, |tools| {
-        of_releases(context, |name| name != TOGETHER, tools)
+        run(context, programs, &MANY_AT_ONCE, tools)
     })
 }
 
 /// Servers of earlier releases beside today's.
-pub(crate) fn together(context: &Context) -> Report {
+pub(crate) fn together(context: &Context, programs: &[&Program]) -> Report {
     let mut git = Command::new("git");
     git.args(["rev-parse", "--is-shallow-repository"])
         .current_dir(&context.workspace.root);
     match process::output(&mut git, GIT_LIMIT) {
         Ok(is_shallow) if is_shallow.trim() != "true" => {
-            of_releases(context, |name| name == TOGETHER, &Vec::new())
+            run(context, programs, &MANY_AT_ONCE, &Vec::new())
         }
         Ok(_) => Report::could_not_run(
             "this clone does not have the whole history: run `git fetch --unshallow --tags`",
         ),
         Err(why) => Report::check(Err(why)),
     }
-}
-
-fn of_releases(context: &Context, is_chosen: impl Fn(&str) -> bool, tools: &Variables) -> Report {
-    let is_chosen = |program: &Program| {
-        program.kind == Kind::Integration
-            && [RELEASES, OLD_PROGRAMS].contains(&program.package.as_str())
-            && is_chosen(&program.name)
-    };
-    run(context, is_chosen, &MANY_AT_ONCE, tools)
 }
 
 /// Runs tests with the variable by which they find the OpenID provider.
@@ -215,7 +140,7 @@ fn with_openid_server(context: &Context, tests: impl FnOnce(&Variables) -> Repor
 
 /// The suite on servers in containers, and the tests of containers themselves and of the files that
 /// describe some.
-pub(crate) fn containers(context: &Context) -> Report {
+pub(crate) fn containers(context: &Context, programs: &[&Program]) -> Report {
     if let Err(why) = images::engine() {
         return Report::could_not_run(format!("no Docker engine answers: {why}"));
     }
@@ -226,8 +151,6 @@ pub(crate) fn containers(context: &Context) -> Report {
     {
         return Report::check(Err(why));
     }
-    let themselves =
-        |program: &Program| program.kind == Kind::Integration && program.name == CONTAINERS;
     let runs = [
         (STORES, "redis_test_clock::"),
         (STORES, "redis_server_clock::"),
@@ -237,7 +160,7 @@ pub(crate) fn containers(context: &Context) -> Report {
         (STORES, "postgres_server_clock::"),
     ];
     let suite = filtered(context, &Choice::Containers, &runs);
-    suite.and(run(context, themselves, &[], &Vec::new()))
+    suite.and(run(context, programs, &[], &Vec::new()))
 }
 
 /// The suite on Valkey, on an older and a newer Redis than Debian's, and on MySQL.
@@ -331,11 +254,9 @@ fn cargo_tests(context: &Context, command: &mut Command) -> Report {
     programs::report(counts, outcome)
 }
 
-pub(crate) fn browser(context: &Context) -> Report {
-    let is_browser =
-        |program: &Program| program.kind == Kind::Integration && program.package == BROWSER;
+pub(crate) fn browser(context: &Context, programs: &[&Program]) -> Report {
     match browser_variables(context) {
-        Ok(variables) => run(context, is_browser, &[], &variables),
+        Ok(variables) => run(context, programs, &[], &variables),
         Err(why) => Report::check(Err(why)),
     }
 }
@@ -350,18 +271,13 @@ fn browser_variables(context: &Context) -> Result<Variables, String> {
         .collect()
 }
 
-fn is_suite(program: &Program) -> bool {
-    program.kind == Kind::Integration
-        && SUITES.contains(&(program.package.as_str(), program.name.as_str()))
-}
-
 /// Runs some tests on a choice of servers. Each run is a test program and a filter.
 fn filtered(context: &Context, choice: &Choice, runs: &[(&str, &str)]) -> Report {
     with_servers(context, choice, |variables| {
         let reports = runs.iter().map(|(name, filter)| {
             let is_named = |it: &Program| it.kind == Kind::Integration && it.name == *name;
             let arguments = [&[*filter][..], &MANY_AT_ONCE].concat();
-            run(context, is_named, &arguments, variables)
+            run(context, &context.tests(is_named), &arguments, variables)
         });
         reports.fold(Report::default(), Report::and)
     })
@@ -376,62 +292,15 @@ fn with_servers(context: &Context, choice: &Choice, run: impl Fn(&Variables) -> 
 
 fn run(
     context: &Context,
-    is_chosen: impl Fn(&Program) -> bool,
+    chosen: &[&Program],
     arguments: &[&str],
     variables: &Variables,
 ) -> Report {
-    match context.programs() {
-        Ok(programs) => {
-            let chosen: Vec<_> = programs
-                .iter()
-                .filter(|program| context.runs(&program.package, program.tier))
-                .filter(|program| is_chosen(program))
-                .collect();
-            // Timings have a step of their own.
-            let arguments = [arguments, &["--skip", "timing::"]].concat();
-            programs::run(context, context.jobs, &chosen, &arguments, variables)
-        }
-        Err(why) => Report::check(Err(why)),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tier::test_programs;
-    use crate::workspace::Workspace;
-
-    #[test]
-    fn the_packages_and_programs_that_steps_name_are_there() {
-        let workspace = Workspace::load().expect("cargo metadata");
-        let others = [
-            (BROWSER, "browser"),
-            ("demo", OPERATIONS),
-            (RELEASES, TOGETHER),
-            (OLD_PROGRAMS, "b105123"),
-        ];
-        for (package, program) in SUITES.into_iter().chain(others) {
-            let members = workspace.members().filter(|member| member.name == package);
-            let mut programs = members.flat_map(test_programs);
-            assert!(programs.any(|name| name == program), "{package}/{program}");
-        }
+    if let Err(why) = context.build() {
+        return Report::check(Err(why));
     }
 
-    #[test]
-    fn a_changed_package_gets_its_own_tests_of_ci_and_no_others() {
-        let workspace = Workspace::load().expect("cargo metadata");
-        let mut context = Context::new(workspace, Tier::Quick, 1);
-        for (package, steps) in [
-            ("session-core", &[][..]),
-            (BROWSER, &[]),
-            (RELEASES, &["recorded"]),
-            ("store-redis", &["system"]),
-        ] {
-            context.changed = BTreeSet::from([package.to_owned()]);
-            assert_eq!(Vec::from_iter(steps_for_changes(&context)), steps);
-        }
-
-        assert!(context.runs("store-redis", Tier::Ci) && context.runs("demo", Tier::Quick));
-        assert!(!context.runs("store-redis", Tier::Release) && !context.runs("demo", Tier::Ci));
-    }
+    // Timings have a step of their own.
+    let arguments = [arguments, &["--skip", "timing::"]].concat();
+    programs::run(context, context.jobs, chosen, &arguments, variables)
 }

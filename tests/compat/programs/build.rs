@@ -7,11 +7,16 @@
 
 #[path = "../data/src/history.rs"]
 mod history;
+#[allow(dead_code, reason = "the rest is for tests")]
+#[path = "../../example/src/tier.rs"]
+mod tier;
 
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
+
+use tier::Tier;
 
 /// The text before `RELEASE/FILE` in an `include!`.
 const INCLUDED: &str = r#"env!("OUT_DIR"), "/"#;
@@ -25,7 +30,7 @@ fn examples() {}
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=tests");
-    println!("cargo::rerun-if-env-changed=SESSION_TEST_TIER");
+    println!("cargo::rerun-if-env-changed={}", Tier::VARIABLE);
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo sets OUT_DIR")?);
     let paths = included_paths()?;
 
@@ -81,7 +86,7 @@ fn unpack(paths: &[String], out: &Path) -> Result<(), Box<dyn Error>> {
         fs::write(&file, without_header(&fs::read_to_string(&file)?))?;
     }
 
-    if env::var("SESSION_TEST_TIER").as_deref() == Ok("release") {
+    if Tier::current() == Some(Tier::Release) {
         return Ok(());
     }
     for copies in copies.values_mut() {

@@ -1,7 +1,8 @@
 //! The set-up of the examples in the documentation of `session-core`, in one line each, and a
-//! table of users and a cookie jar for examples and tests.
+//! table of users, a cookie jar and the tiers for tests.
 
 mod cookie_jar;
+mod tier;
 mod users;
 
 use std::error::Error;
@@ -11,6 +12,7 @@ use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 use store_memory::MemoryStore;
 
 pub use cookie_jar::CookieJar;
+pub use tier::Tier;
 pub use users::{Db, User};
 
 /// The result of an example, so that it can use `?`.

@@ -1,5 +1,5 @@
 //! Reports as ignored what plain `cargo test` leaves out: the packages that are no default members,
-//! and each test program with `test = false`, for the reason under `[package.metadata.on-request]`.
+//! and each test program with `test = false`, for the reason under `[package.metadata.tests]`.
 //! There, `lib` stands for a library's unit tests.
 
 use std::error::Error;
@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use cargo_metadata::{MetadataCommand, Package};
 use libtest_mimic::{Arguments, Completion, Trial};
+use test_example::Tier;
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     // Anywhere but in the root, the only default member is the package of the current folder.
@@ -33,7 +34,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     }
 
     // `cargo xtask test` runs them.
-    if std::env::var_os("SESSION_TEST_TIER").is_some() {
+    if Tier::current().is_some() {
         trials.clear();
     }
     Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
@@ -43,9 +44,9 @@ fn on_request(package: &Package, program: &str, selection: &str) -> Result<Trial
     let name = format!("{}/{program}", package.name);
     let reason = package
         .metadata
-        .pointer(&format!("/on-request/{program}"))
+        .pointer(&format!("/tests/{program}/on-request"))
         .and_then(|reason| reason.as_str())
-        .ok_or_else(|| format!("{name} has no reason in [package.metadata.on-request]"))?;
+        .ok_or_else(|| format!("{name} has no `on-request` in [package.metadata.tests]"))?;
 
     let command = format!("cargo test -p {} {selection}", package.name);
     Ok(ignored(&name, format!("{reason}: {command}")))

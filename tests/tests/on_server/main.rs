@@ -5,18 +5,16 @@
 #![cfg(test)]
 
 mod store;
-#[path = "../stores/tier.rs"]
-mod tier;
 
 use std::env;
 use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Completion, Trial};
 use session_conformance::Suite;
+use test_example::Tier::{self, Ci, Release};
 use test_support::postgres::Schema;
 
 use self::store::{Fault, OTHER_NODE};
-use self::tier::Tier::{self, Ci, Release};
 
 const URL: &str = "SESSION_TEST_PLANTED_URL";
 const FAULT: &str = "SESSION_TEST_PLANTED_FAULT";

@@ -19,12 +19,12 @@ use store_mysql::MySqlStore;
 use store_postgres::PostgresStore;
 use store_postgres::sqlx::{AssertSqlSafe, Connection as _, Executor as _, MySqlConnection};
 use store_redis::RedisStore;
+use test_example::Tier;
 use test_servers::{MySqlServer, Pooler, PostgresServer, RedisServer, eventually};
 use test_support::user::User;
 use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 
-use crate::tier::Tier;
 use crate::{GENEROUS, MIXED};
 
 tests![

@@ -42,8 +42,6 @@ mod scenarios;
 mod sharded;
 mod switchovers;
 mod table;
-#[path = "../stores/tier.rs"]
-mod tier;
 mod workers;
 
 use std::process::ExitCode;

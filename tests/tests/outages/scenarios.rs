@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use libtest_mimic::{Completion, Failed, Trial};
 use session_conformance::{Outcome, Seen, Situation, Surroundings};
+use test_example::Tier;
 use third_party_store::postgres::connections;
 
 use crate::environments::{cluster, mysql, postgres, redis, sqlite};
-use crate::tier::Tier;
 use crate::{GENEROUS, MIXED, table};
 
 type Store = fn(Run) -> Result<Seen, Outcome>;

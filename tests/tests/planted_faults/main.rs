@@ -31,6 +31,7 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use session_conformance::{Outcome, Suite};
+use test_example::Tier;
 
 /// A store that breaks one thing, and the cases that catch it.
 struct Planted {
@@ -193,7 +194,7 @@ fn main() -> ExitCode {
     for_release.extend(ledger::trials());
     for_release.extend(nodes::trials());
 
-    if std::env::var("SESSION_TEST_TIER").as_deref() == Ok("ci") {
+    if Tier::current() == Some(Tier::Ci) {
         let later = || Ok(Completion::ignored_with("it is in a higher tier"));
         for trial in &mut for_release {
             *trial = Trial::ignorable_test(trial.name(), later);

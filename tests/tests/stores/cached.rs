@@ -7,12 +7,12 @@ use session_core::store::{Consistency, SessionStore};
 use store_layers::Cached;
 use store_memory::MemoryStore;
 use store_redis::RedisStoreBuilder;
+use test_example::Tier::{self, Ci, Quick, Release};
 use test_support::mysql::Tables;
 use test_support::postgres::Schema;
 use test_support::redis;
 use test_support::sqlite::File;
 
-use crate::tier::Tier::{self, Ci, Quick, Release};
 use crate::{bounded, by_test_clock, cluster, opened};
 
 /// The time for which an end elsewhere may be missed: short, so that nonces come and go while a

@@ -7,11 +7,11 @@ use session_conformance::Suite;
 use session_core::ManualClock;
 use session_core::store::{Bounds, Consistency, SessionId};
 use store_cluster::{ClusterStore, ClusterStoreBuilder, WriteAck};
+use test_example::Tier::{self, Quick, Release};
 use test_intercept::{Intercept, Interceptor, Verb};
 use test_support::authority::Authority;
 use test_support::cluster::{self, fresh_name};
 
-use crate::tier::Tier::{self, Quick, Release};
 use crate::{bounded, twice};
 
 pub(crate) fn suites() -> [(Tier, &'static str, Suite); 2] {

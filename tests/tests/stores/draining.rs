@@ -11,13 +11,13 @@ use session_core::store::{Consistency, SessionId, SessionStore, SharedStore};
 use store_layers::Draining;
 use store_memory::MemoryStore;
 use store_redis::RedisStore;
+use test_example::Tier::{self, Quick, Release};
 use test_intercept::{Intercept, Interceptor, Verb};
 use test_support::mysql::Tables;
 use test_support::postgres::Schema;
 use test_support::redis;
 use test_support::sqlite::File;
 
-use crate::tier::Tier::{self, Quick, Release};
 use crate::{by_test_clock, opened};
 
 /// A store that is drained, or drained into.

@@ -10,13 +10,13 @@ use session_core::store::{
 use store_layers::{Encrypted, EncryptionKey};
 use store_memory::MemoryStore;
 use store_redis::RedisStoreBuilder;
+use test_example::Tier::{self, Quick, Release};
 use test_intercept::{Intercept, Interceptor};
 use test_support::mysql::Tables;
 use test_support::postgres::Schema;
 use test_support::redis;
 use test_support::sqlite::File;
 
-use crate::tier::Tier::{self, Quick, Release};
 use crate::{bounded, by_test_clock, cluster, opened};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";

@@ -1,7 +1,8 @@
 //! The conformance suite, with random histories, on every store and on the layers in front of them.
 //!
 //! The name of a case begins with that of its store: `cargo test --test stores -- redis_cluster::`
-//! runs the suite on one, whatever its [tier].
+//! runs the suite on one, whatever its tier. A layer sees only the contract, which each store has
+//! passed, so most combinations of a layer and a server wait for a release.
 
 #![cfg(test)]
 
@@ -12,7 +13,6 @@ mod encrypted;
 mod multi_primary;
 mod real_clock;
 mod sharded;
-mod tier;
 
 use std::future::ready;
 use std::process::ExitCode;
@@ -24,12 +24,12 @@ use session_core::store::SessionStore;
 use store_memory::MemoryStore;
 use store_redis::{RedisStore, RedisStoreBuilder};
 use store_sqlite::SqliteStore;
+use test_example::Tier::{self, Ci, Quick, Release};
 use test_histories::{CASES, ReferenceStore, with_histories};
 use test_support::mysql::Tables;
 use test_support::postgres::Schema;
 use test_support::redis;
 use test_support::sqlite::File;
-use tier::Tier::{self, Ci, Quick, Release};
 
 /// The timeout of a case. Random histories make thousands of calls, here beside the cases of
 /// other stores.
@@ -145,7 +145,7 @@ fn reason_to_ignore(tier: Tier, name: &str) -> Option<String> {
     }
 
     // If a tier or this configuration was asked for, a missing server is a failure.
-    let is_asked_for = std::env::var_os("SESSION_TEST_TIER").is_some() || Release.runs(name);
+    let is_asked_for = Tier::current().is_some() || Release.runs(name);
     if is_asked_for {
         return None;
     }

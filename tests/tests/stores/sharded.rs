@@ -8,12 +8,12 @@ use session_conformance::Suite;
 use store_layers::Sharded;
 use store_memory::MemoryStore;
 use store_redis::RedisStore;
+use test_example::Tier::{self, Quick, Release};
 use test_servers::{PostgresServer, RedisServer};
 use test_support::mysql::Tables;
 use test_support::postgres::Schema;
 use test_support::redis;
 
-use crate::tier::Tier::{self, Quick, Release};
 use crate::{by_test_clock, opened, twice};
 
 /// The second Redis. The first is the one that all tests share.

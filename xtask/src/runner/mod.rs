@@ -13,10 +13,11 @@ use self::summary::summary;
 use crate::counts::Cause;
 use crate::plain::PlainRun;
 use crate::process::now;
-use crate::steps::{BUILD, Context, Report, STEPS, Stage, Step};
+use crate::schedule::{self, Scheduled};
+use crate::steps::{BUILD, Context, Report, Run, STEPS, Stage, Step};
 use crate::tier::Tier;
 use crate::workspace::Workspace;
-use crate::{changes, suites, tools};
+use crate::{changes, selection, tools};
 
 /// The options of `cargo xtask test`.
 #[derive(Debug, clap::Args)]
@@ -37,7 +38,7 @@ pub(crate) struct Options {
     /// release tier
     #[arg(long, value_name = "STEP", value_delimiter = ',', value_parser = step_names())]
     excuse: Vec<String>,
-    /// List the steps with their reasons, and run none
+    /// List the steps with their reasons and programs, and run none
     #[arg(long)]
     list: bool,
     /// Install the programs that the steps need, and run none
@@ -97,7 +98,7 @@ fn step_names() -> Vec<&'static str> {
 /// When the workspace cannot be read, or a program is missing.
 pub(crate) fn test(options: &Options) -> Result<bool, String> {
     if options.list {
-        print!("{}", list());
+        print!("{}", list(&schedule::all(&Workspace::load()?)?));
         return Ok(true);
     }
     let jobs = options
@@ -123,7 +124,7 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
     if let Some(log) = &options.after {
         context.plain = PlainRun::read(&context.workspace, log)?;
     }
-    let chosen = choose(options, &context);
+    let chosen = choose(options, &context)?;
     install_tools(&chosen, &context.workspace)?;
     if options.install {
         return Ok(true);
@@ -142,20 +143,18 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
 }
 
 /// The steps that were asked for, and those for the changed packages that this machine can run.
-fn choose(options: &Options, context: &Context) -> Vec<&'static Step> {
-    let for_changes = suites::steps_for_changes(context);
+fn choose(options: &Options, context: &Context) -> Result<Vec<&'static Step>, String> {
+    let with_programs = selection::steps(context)?;
     let is_added = |step: &Step| {
         options.only.is_empty()
-            && for_changes.contains(step.name)
+            && with_programs.contains(step.name)
             && install_tools(&[step], &context.workspace)
                 .inspect_err(|why| println!("{} is left to `--ci`: {why}", step.name))
                 .is_ok()
     };
 
-    let steps = STEPS.iter();
-    steps
-        .filter(|step| options.chooses(step) || is_added(step))
-        .collect()
+    let is_chosen = |step: &&Step| options.chooses(step) || is_added(step);
+    Ok(STEPS.iter().filter(is_chosen).collect())
 }
 
 /// Installs what the steps need, or names all that is missing before minutes go into the build.
@@ -181,8 +180,8 @@ fn install_tools(steps: &[&Step], workspace: &Workspace) -> Result<(), String> {
     ))
 }
 
-/// The steps with their reasons.
-fn list() -> String {
+/// The steps with their reasons and programs.
+fn list(schedule: &[Scheduled<'_>]) -> String {
     let mut text = String::new();
     for (title, tier) in [
         ("cargo xtask test", Tier::Quick),
@@ -192,6 +191,14 @@ fn list() -> String {
         text.push_str(&format!("{title}:\n"));
         for step in STEPS.iter().filter(|step| step.tier == tier) {
             text.push_str(&format!("  {:<13} {}\n", step.name, step.why));
+
+            for owned in schedule.iter().filter(|owned| owned.step == step.name) {
+                let target = owned.target;
+                if target.is_test() || target.is_bench() {
+                    let program = format!("{}/{}", owned.package.name, target.name);
+                    text.push_str(&format!("{:18}{program} ({})\n", "", owned.tier.name()));
+                }
+            }
         }
     }
     text
@@ -235,7 +242,10 @@ fn run_step(
 ) -> (Report, Duration) {
     say(format!("{label} ..."));
     let started = now();
-    let report = (step.run)(context);
+    let report = match step.run {
+        Run::Programs(run) => run(context, &context.tests(|program| program.step == step.name)),
+        Run::Other(run) => run(context),
+    };
     let time = started.elapsed();
     // The summary has room for only a few of them.
     if report.failures.len() > 1 {
@@ -273,7 +283,7 @@ mod tests {
             tier: Tier::Quick,
             stage,
             needs: &[],
-            run,
+            run: Run::Other(run),
         }
     }
 
@@ -426,7 +436,7 @@ mod tests {
 
     #[test]
     fn every_step_is_listed_once() {
-        let list = list();
+        let list = list(&[]);
         for step in STEPS {
             assert_eq!(list.matches(&format!("\n  {} ", step.name)).count(), 1);
         }

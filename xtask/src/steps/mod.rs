@@ -26,7 +26,15 @@ pub(crate) struct Step {
     pub(crate) stage: Stage,
     /// Programs that are installed before the first step runs.
     pub(crate) needs: &'static [Tool],
-    pub(crate) run: fn(&Context) -> Report,
+    pub(crate) run: Run,
+}
+
+/// The work of a step.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Run {
+    /// Runs the test programs that the manifests give to this step.
+    Programs(fn(&Context, &[&Program]) -> Report),
+    Other(fn(&Context) -> Report),
 }
 
 /// The part of a run that a step belongs to. The steps of one stage run in their order.
@@ -100,6 +108,15 @@ impl Context {
     /// As [`Context::build`].
     pub(crate) fn programs(&self) -> Result<&[Program], String> {
         self.build().map(|build| build.programs.as_slice())
+    }
+
+    /// The test programs of this run that meet a condition. A failed build has none.
+    pub(crate) fn tests(&self, is_chosen: impl Fn(&Program) -> bool) -> Vec<&Program> {
+        let programs = self.programs().into_iter().flatten();
+        programs
+            .filter(|program| program.kind != Kind::Binary && is_chosen(program))
+            .filter(|program| self.runs(&program.package, program.tier))
+            .collect()
     }
 
     /// The binary of this name in that build.

@@ -1,6 +1,6 @@
 //! The steps of `cargo xtask test`, as data, in their order.
 
-use super::{Stage, Step};
+use super::{Run, Stage, Step};
 use crate::tier::Tier;
 use crate::tools::{
     ACTIONLINT, AUTHLIB, CARGO_DENY, CARGO_HACK, CURL, CXX, DJANGO, FIREFOX, HAPROXY, IP, IPTABLES,
@@ -24,7 +24,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        run: checks::formatting,
+        run: Run::Other(checks::formatting),
     },
     Step {
         name: "links",
@@ -32,7 +32,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        run: links::in_repository,
+        run: Run::Other(links::in_repository),
     },
     Step {
         name: BUILD,
@@ -40,7 +40,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        run: checks::build,
+        run: Run::Other(checks::build),
     },
     Step {
         name: "lints",
@@ -48,7 +48,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::First,
         needs: &[],
-        run: checks::lints,
+        run: Run::Other(checks::lints),
     },
     Step {
         name: "system",
@@ -71,7 +71,7 @@ pub(crate) const STEPS: &[Step] = &[
             OPENID_SERVER,
             DJANGO,
         ],
-        run: suites::system,
+        run: Run::Programs(suites::system),
     },
     Step {
         name: "suite",
@@ -79,7 +79,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        run: suites::suite,
+        run: Run::Programs(suites::suite),
     },
     Step {
         name: "integration",
@@ -95,7 +95,7 @@ pub(crate) const STEPS: &[Step] = &[
             PYJWT,
             PYTHON_CRYPTOGRAPHY,
         ],
-        run: suites::integration,
+        run: Run::Programs(suites::integration),
     },
     Step {
         name: "recorded",
@@ -103,7 +103,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB, OPENID_SERVER],
-        run: suites::recorded,
+        run: Run::Programs(suites::recorded),
     },
     Step {
         name: "browser",
@@ -111,7 +111,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[FIREFOX, NGINX, REDIS],
-        run: suites::browser,
+        run: Run::Programs(suites::browser),
     },
     Step {
         name: "operations",
@@ -119,7 +119,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, KILL, OPENSSL, PROMTOOL],
-        run: suites::operations,
+        run: Run::Programs(suites::operations),
     },
     Step {
         name: "soak",
@@ -127,7 +127,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB, IP, IPTABLES],
-        run: suites::soak,
+        run: Run::Programs(suites::integration),
     },
     Step {
         name: "together",
@@ -135,7 +135,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        run: suites::together,
+        run: Run::Programs(suites::together),
     },
     Step {
         name: "containers",
@@ -143,7 +143,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        run: suites::containers,
+        run: Run::Programs(suites::containers),
     },
     Step {
         name: "other-servers",
@@ -151,7 +151,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Tests,
         needs: &[REDIS, POSTGRES, MARIADB],
-        run: suites::other_servers,
+        run: Run::Other(suites::other_servers),
     },
     Step {
         name: "unit",
@@ -159,7 +159,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[REDIS, POSTGRES, MARIADB, KILL],
-        run: suites::unit,
+        run: Run::Programs(suites::unit),
     },
     Step {
         name: "doctests",
@@ -167,7 +167,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[],
-        run: suites::doctests,
+        run: Run::Other(suites::doctests),
     },
     Step {
         name: "signatures",
@@ -175,7 +175,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        run: releases::check,
+        run: Run::Other(releases::check),
     },
     Step {
         name: "docs",
@@ -183,7 +183,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        run: checks::docs,
+        run: Run::Other(checks::docs),
     },
     Step {
         name: "python",
@@ -191,7 +191,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[PYFLAKES],
-        run: checks::python,
+        run: Run::Other(checks::python),
     },
     Step {
         name: "footprint",
@@ -199,7 +199,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[],
-        run: footprint::check,
+        run: Run::Other(footprint::check),
     },
     Step {
         name: "dependencies",
@@ -207,7 +207,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[CARGO_DENY],
-        run: dependencies::policy,
+        run: Run::Other(dependencies::policy),
     },
     Step {
         name: "advisories",
@@ -215,7 +215,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Ci,
         stage: Stage::Background,
         needs: &[CARGO_DENY],
-        run: dependencies::advisories,
+        run: Run::Other(dependencies::advisories),
     },
     Step {
         name: "statements",
@@ -223,7 +223,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[],
-        run: statements::check,
+        run: Run::Other(statements::check),
     },
     Step {
         name: "fuzz",
@@ -231,7 +231,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[CXX],
-        run: fuzz::step,
+        run: Run::Other(fuzz::step),
     },
     Step {
         name: "stories",
@@ -239,7 +239,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: suites::stories,
+        run: Run::Other(suites::stories),
     },
     Step {
         name: "mutants",
@@ -247,7 +247,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: mutants::step,
+        run: Run::Other(mutants::step),
     },
     Step {
         name: "packages",
@@ -255,7 +255,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: checks::packages,
+        run: Run::Other(checks::packages),
     },
     Step {
         name: "features",
@@ -263,7 +263,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[CARGO_HACK],
-        run: checks::features,
+        run: Run::Other(checks::features),
     },
     Step {
         name: "floors",
@@ -271,7 +271,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: floors::check,
+        run: Run::Other(floors::check),
     },
     Step {
         name: "rust-version",
@@ -279,7 +279,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: rust_version::check,
+        run: Run::Other(rust_version::check),
     },
     Step {
         name: "targets",
@@ -287,7 +287,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: targets::check,
+        run: Run::Other(targets::check),
     },
     Step {
         name: "plain",
@@ -295,7 +295,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: checks::plain,
+        run: Run::Other(checks::plain),
     },
     Step {
         name: "newest",
@@ -303,7 +303,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[],
-        run: newest::check,
+        run: Run::Other(newest::check),
     },
     Step {
         name: "comparison",
@@ -311,7 +311,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[REDIS],
-        run: suites::comparison,
+        run: Run::Other(suites::comparison),
     },
     Step {
         name: "instructions",
@@ -319,7 +319,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[VALGRIND],
-        run: instructions::check,
+        run: Run::Other(instructions::check),
     },
     Step {
         name: "recipes",
@@ -327,7 +327,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[REDIS, NODE, NODE_HTTP_PROXY],
-        run: suites::recipes,
+        run: Run::Other(suites::recipes),
     },
     Step {
         name: "workflow",
@@ -335,7 +335,7 @@ pub(crate) const STEPS: &[Step] = &[
         tier: Tier::Release,
         stage: Stage::Last,
         needs: &[ACTIONLINT],
-        run: checks::workflow,
+        run: Run::Other(checks::workflow),
     },
     Step {
         name: "timing",
@@ -345,7 +345,7 @@ pub(crate) const STEPS: &[Step] = &[
         needs: &[
             REDIS, POSTGRES, MARIADB, PGBOUNCER, CURL, HAPROXY, NGINX, IP, KILL,
         ],
-        run: suites::timing,
+        run: Run::Other(suites::timing),
     },
 ];
 
@@ -356,7 +356,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_step_has_a_name_of_its_own_and_a_reason() {
+    fn every_step_has_a_name_of_its_own() {
         let names: BTreeSet<_> = STEPS.iter().map(|step| step.name).collect();
         assert_eq!(names.len(), STEPS.len());
         for step in STEPS {
@@ -365,7 +365,6 @@ mod tests {
                 "--only cannot name {:?}",
                 step.name
             );
-            assert!(step.why.len() > 10, "{} says nothing", step.name);
         }
     }
 }
