@@ -7,6 +7,7 @@ use fastrand::Rng;
 use session_core::adapter::{CookieAction, HandlerOutcome};
 use session_core::store::{Freshness, LoadOutcome, SessionId, SessionStore};
 use session_core::{Keep, LimitPolicy, SessionHandle, Sessions, SignIn};
+use test_example::Tier;
 
 use crate::support::{Jar, World, at_most};
 
@@ -17,7 +18,7 @@ const SAMPLE: u64 = 30;
 
 /// Plays the walks. Each says which promise was broken, and shows the last rounds.
 async fn hold(walk: impl AsyncFn(u64) -> Result<(), String>) {
-    let is_in_tier = std::env::var_os("SESSION_TEST_TIER").is_some();
+    let is_in_tier = Tier::for_sample().is_some();
     let walks = if is_in_tier { WALKS } else { SAMPLE };
 
     let given = std::env::var("SESSION_TEST_SEED").ok();

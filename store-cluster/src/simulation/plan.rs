@@ -1,5 +1,7 @@
 //! The plan of a run, and finding the smallest plan that still fails.
 
+use test_example::Tier;
+
 use super::faults::Fault;
 
 /// Everything that determines a run.
@@ -84,9 +86,9 @@ pub(super) fn sample_size(variable: &str, in_release: u64) -> u64 {
 /// This tier plays one in so many seeds or stories. Each number divides the next, so that a higher
 /// tier plays all the known stories that a lower one does.
 pub(super) fn sample_step() -> u8 {
-    match std::env::var("SESSION_TEST_TIER").as_deref() {
-        Ok("release") => 1,
-        Ok("ci") => 3,
+    match Tier::for_sample() {
+        Some(Tier::Release) => 1,
+        Some(Tier::Ci) => 3,
         _ => 9,
     }
 }

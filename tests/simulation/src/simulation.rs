@@ -20,6 +20,8 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, fs};
 
+use test_example::Tier;
+
 use crate::coverage::Coverage;
 use crate::search::{Findings, search};
 use crate::story::{Playable, Step, Story};
@@ -134,7 +136,7 @@ fn long_run<S: Playable>() -> Option<Findings<S>> {
 }
 
 fn is_above_quick_tier() -> bool {
-    env::var("SESSION_TEST_TIER").is_ok_and(|tier| tier != "quick")
+    Tier::for_sample() > Some(Tier::Quick)
 }
 
 fn store() -> String {

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join};
+use test_example::Tier;
 use tokio::time::{sleep, timeout};
 
 use calls::{CALLS, COMMIT, Call, NOTHING, Returned};
@@ -58,9 +59,9 @@ struct Outcome {
 
 #[tokio::test(start_paused = true)]
 async fn concurrent_calls_end_as_one_of_their_orders() {
-    let step = match std::env::var("SESSION_TEST_TIER").as_deref() {
-        Ok("release") => 1,
-        Ok("ci") => CI_SAMPLE,
+    let step = match Tier::for_sample() {
+        Some(Tier::Release) => 1,
+        Some(Tier::Ci) => CI_SAMPLE,
         _ => SAMPLE,
     };
     let is_complete = step == 1;
