@@ -40,6 +40,22 @@ jobs:
       - run: cargo xtask test --all --excuse containers,packages
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
 
+  # The README's two runs, on the official images.
+  containers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    env:
+      SESSION_TEST_SERVERS: docker
+      SESSION_TEST_REDIS_IMAGE: redis:8
+      SESSION_TEST_POSTGRES_IMAGE: postgres:18
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install ${{ env.RUSTUP_TOOLCHAIN }} --profile minimal
+      - run: "cargo test --locked --test stores -- redis_server_clock::"
+      - run: "cargo test --locked --test stores -- postgres_server_clock::"
+
   plain:
     strategy:
       fail-fast: false

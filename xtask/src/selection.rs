@@ -117,16 +117,17 @@ mod tests {
     #[test]
     fn ci_builds_a_program_of_the_release_tier_unless_git_says_that_it_is_unchanged() {
         let mut ci = context(Tier::Ci);
-        assert!(has(&ci, "--test=containers"));
+        assert!(has(&ci, "--test=histories"));
 
         for (file, expected) in [
             ("demo/src/lib.rs", false),
-            ("demo/tests/containers/place.rs", true),
-            ("tests/containers/src/main.rs", true),
-            ("tests/containers/Cargo.toml", false),
+            ("demo/tests/operations/main.rs", true),
+            ("tests/histories/src/lib.rs", true),
+            ("tests/histories/Cargo.toml", false),
         ] {
             ci.unreleased = Some(vec![ci.workspace.root.join(file)]);
-            assert_eq!(has(&ci, "--test=containers"), expected, "{file}");
+            let is_built = has(&ci, "--test=operations") || has(&ci, "--test=histories");
+            assert_eq!(is_built, expected, "{file}");
             assert!(has(&ci, "--test=mysql") && has(&ci, "--bin=xtask"));
         }
     }

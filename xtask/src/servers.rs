@@ -29,10 +29,19 @@ const LIMIT: Duration = Duration::from_secs(10 * 60);
 pub(crate) enum Choice {
     /// Those that the environment names, else programs on this machine.
     Usual,
-    /// Containers.
-    Containers,
     /// Programs on this machine, and this one in place of the one that the variable names.
     Other(&'static str, OsString),
+}
+
+/// The variables with which a test program starts its own containers, as in the README.
+pub(crate) fn in_containers(context: &Context) -> Result<Variables, String> {
+    let program = &context.binary("test-containers")?.file;
+    let mut variables = vec![
+        (PLACE, "docker".into()),
+        ("SESSION_TEST_CONTAINERS", program.into()),
+    ];
+    variables.extend(SERVERS.map(|(_, url)| (url, OsString::new())));
+    Ok(variables)
 }
 
 /// Starts one of each kind. Returns the service with which they end, and the variables that name
@@ -47,7 +56,6 @@ pub(crate) fn start(context: &Context, choice: &Choice) -> Result<(Service, Vari
             let place = env::var_os(PLACE).unwrap_or_else(|| "local".into());
             vec![(PLACE, place)]
         }
-        Choice::Containers => vec![(PLACE, "docker".into())],
         Choice::Other(variable, program) => {
             vec![(PLACE, "local".into()), (*variable, program.clone())]
         }

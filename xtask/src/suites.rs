@@ -144,23 +144,29 @@ pub(crate) fn containers(context: &Context, programs: &[&Program]) -> Report {
     if let Err(why) = images::engine() {
         return Report::could_not_run(format!("no Docker engine answers: {why}"));
     }
-    let workspace = &context.workspace;
-    if let Err(why) = COMPOSE
-        .ensure(workspace)
-        .and_then(|_| images::make(workspace))
-    {
-        return Report::check(Err(why));
+    in_containers(context, programs).unwrap_or_else(|why| Report::check(Err(why)))
+}
+
+fn in_containers(context: &Context, programs: &[&Program]) -> Result<Report, String> {
+    // The README's two runs.
+    let mut filters = vec!["redis_server_clock::", "postgres_server_clock::"];
+    if context.tier == Tier::Release {
+        COMPOSE.ensure(&context.workspace)?;
+        filters.extend([
+            "redis_test_clock::",
+            "redis_cluster::",
+            "redis_sentinel::",
+            "postgres_test_clock::",
+        ]);
     }
-    let runs = [
-        (STORES, "redis_test_clock::"),
-        (STORES, "redis_server_clock::"),
-        (STORES, "redis_cluster::"),
-        (STORES, "redis_sentinel::"),
-        (STORES, "postgres_test_clock::"),
-        (STORES, "postgres_server_clock::"),
-    ];
-    let suite = filtered(context, &Choice::Containers, &runs);
-    suite.and(run(context, programs, &[], &Vec::new()))
+
+    images::make(&context.workspace)?;
+    let variables = servers::in_containers(context)?;
+    let own = run(context, programs, &[], &Vec::new());
+    Ok(filters
+        .into_iter()
+        .map(|filter| run_part(context, STORES, filter, &variables))
+        .fold(own, Report::and))
 }
 
 /// The suite on Valkey, on an older and a newer Redis than Debian's, and on MySQL.
@@ -274,13 +280,16 @@ fn browser_variables(context: &Context) -> Result<Variables, String> {
 /// Runs some tests on a choice of servers. Each run is a test program and a filter.
 fn filtered(context: &Context, choice: &Choice, runs: &[(&str, &str)]) -> Report {
     with_servers(context, choice, |variables| {
-        let reports = runs.iter().map(|(name, filter)| {
-            let is_named = |it: &Program| it.kind == Kind::Integration && it.name == *name;
-            let arguments = [&[*filter][..], &MANY_AT_ONCE].concat();
-            run(context, &context.tests(is_named), &arguments, variables)
-        });
-        reports.fold(Report::default(), Report::and)
+        runs.iter()
+            .map(|(name, filter)| run_part(context, name, filter, variables))
+            .fold(Report::default(), Report::and)
     })
+}
+
+fn run_part(context: &Context, name: &str, filter: &str, variables: &Variables) -> Report {
+    let named = context.tests(|program| program.kind == Kind::Integration && program.name == name);
+    let arguments = [&[filter][..], &MANY_AT_ONCE].concat();
+    run(context, &named, &arguments, variables)
 }
 
 fn with_servers(context: &Context, choice: &Choice, run: impl Fn(&Variables) -> Report) -> Report {

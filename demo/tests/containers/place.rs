@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
 
-use test_servers::images::{REDIS, first_there};
+use test_servers::images::{OWN_REDIS, first_there};
 use test_servers::until;
 
 /// The folder with the files that are tested.
@@ -74,7 +74,7 @@ impl Place {
             fs::copy(built, context.join(program)).expect("`cargo build --workspace` makes it");
         }
         // No image can be fetched everywhere. This one has the libraries that the program needs.
-        let base = first_there(REDIS).expect("an image: `cargo xtask images` makes one");
+        let base = first_there(&[OWN_REDIS]).expect("an image: `cargo xtask images` makes one");
         docker(&[
             "build",
             "--file",

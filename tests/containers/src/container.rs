@@ -3,14 +3,16 @@
 use std::env;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
+use testcontainers::bollard::models::{HostConfig, PortBinding};
 use testcontainers::core::{IntoContainerPort, WaitFor};
 use testcontainers::runners::AsyncRunner;
 use testcontainers::{ContainerRequest, GenericImage, ImageExt, TestcontainersError};
 
-use test_servers::images::first_there;
+use test_servers::images::{engine, first_there};
 
 use crate::watchdog::Watchdog;
 
@@ -42,7 +44,8 @@ pub(crate) enum Ready {
 #[derive(Debug)]
 pub(crate) struct Container {
     authority: String,
-    address: SocketAddr,
+    name: String,
+    port: u16,
     _watchdog: Watchdog,
 }
 
@@ -55,10 +58,14 @@ const LIMIT: Duration = Duration::from_secs(300);
 /// No run of tests takes as long: a container that is older was left behind.
 const OVERDUE: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// Not `localhost`, which may stand for an address of IPv6, where a port is another container's.
+const LOOPBACK: &str = "127.0.0.1";
+
 impl Container {
     /// Its address in the network of the containers, which on Linux this machine reaches, too.
-    pub(crate) const fn address(&self) -> SocketAddr {
-        self.address
+    /// Some rootless engines give it none.
+    pub(crate) fn address(&self) -> Result<SocketAddr, String> {
+        Ok((address_of(&self.name)?, self.port).into())
     }
 
     /// The host and port at which every engine makes it reachable.
@@ -100,27 +107,42 @@ impl Image {
         let name = format!("session-test-{:016x}", RandomState::new().hash_one(image));
         let watchdog = Watchdog::over(&name)?;
         let describe = |error: TestcontainersError| error.to_string();
-        let container = self.request(image, &name).start().await.map_err(describe)?;
-        let host = container.get_host().await.map_err(describe)?.to_string();
+
+        let is_local = is_local(&engine()?);
+        let mut request = self.request(image, &name);
+        if is_local {
+            request = request.with_host_config_modifier(move |host| self.bind_to_loopback(host));
+        }
+        let container = request.start().await.map_err(describe)?;
+
+        let host = if is_local {
+            LOOPBACK.to_owned()
+        } else {
+            container.get_host().await.map_err(describe)?.to_string()
+        };
         let port = container
             .get_host_port_ipv4(self.port)
             .await
             .map_err(describe)?;
-        // The name may stand for an address of IPv6, too, where this port is another container's.
-        let host = if host == "localhost" {
-            "127.0.0.1"
-        } else {
-            &host
-        };
-        let authority = format!("{host}:{port}");
-        let address = address_of(&name)?;
+
         // Its own drop needs the runtime, which is gone by then.
         std::mem::forget(container);
         Ok(Container {
-            authority,
-            address: (address, self.port).into(),
+            authority: format!("{host}:{port}"),
+            name,
+            port: self.port,
             _watchdog: watchdog,
         })
+    }
+
+    /// Keeps the server, which has no password or a known one, off the developer's network.
+    fn bind_to_loopback(self, host: &mut HostConfig) {
+        let binding = PortBinding {
+            host_ip: Some(LOOPBACK.to_owned()),
+            host_port: None,
+        };
+        host.publish_all_ports = Some(false);
+        host.port_bindings = Some([(format!("{}/tcp", self.port), Some(vec![binding]))].into());
     }
 
     fn request(self, image: &str, name: &str) -> ContainerRequest<GenericImage> {
@@ -152,6 +174,19 @@ impl Image {
         }
         request
     }
+}
+
+/// Returns true if the engine's loopback interface is ours.
+fn is_local(engine: &str) -> bool {
+    if let Some(authority) = engine.strip_prefix("tcp://") {
+        return matches!(
+            authority.rsplit_once(':'),
+            Some((LOOPBACK | "localhost" | "[::1]", _))
+        );
+    }
+
+    // A dev container may have its host's socket. Then the engine's bridge is not visible in it.
+    !Path::new("/.dockerenv").exists() || Path::new("/sys/class/net/docker0").exists()
 }
 
 /// The address of a container in its network.

@@ -9,22 +9,35 @@ mod servers;
 #[cfg_attr(windows, path = "watchdog_windows.rs")]
 mod watchdog;
 
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
+use std::{env, io};
 
-fn main() -> ExitCode {
-    let mut running = Vec::new();
-    for kind in std::env::args().skip(1) {
-        match servers::start(&kind) {
-            Ok((url, containers)) => {
-                running.extend(containers);
-                println!("{url}");
-            }
-            Err(why) => {
-                eprintln!("{kind}: {why}");
-                return ExitCode::FAILURE;
-            }
-        }
+fn main() -> Result<ExitCode, String> {
+    // testcontainers ignores `docker context use`, and safe Rust cannot set a variable of its own.
+    let engine = test_servers::images::engine()?;
+    if env::var("DOCKER_HOST").as_ref() != Ok(&engine) {
+        return restart_on(&engine).map_err(|error| error.to_string());
     }
-    let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-    ExitCode::SUCCESS
+
+    let mut running = Vec::new();
+    for kind in env::args().skip(1) {
+        let (url, containers) = servers::start(&kind).map_err(|why| format!("{kind}: {why}"))?;
+        running.extend(containers);
+        println!("{url}");
+    }
+
+    let _ = io::copy(&mut io::stdin(), &mut io::sink());
+    Ok(ExitCode::SUCCESS)
+}
+
+fn restart_on(engine: &str) -> io::Result<ExitCode> {
+    let mut command = Command::new(env::current_exe()?);
+    command.args(env::args().skip(1)).env("DOCKER_HOST", engine);
+
+    // It stays one process, so that killing it still removes the containers.
+    #[cfg(unix)]
+    return Err(std::os::unix::process::CommandExt::exec(&mut command));
+
+    #[cfg(windows)]
+    return Ok(u8::from(!command.status()?.success()).into());
 }

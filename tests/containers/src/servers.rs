@@ -50,7 +50,7 @@ pub(crate) fn start(kind: &str) -> Result<(String, Vec<Container>), String> {
                 ..REDIS
             };
             let masters = all(&[node; 3])?;
-            let url = RedisCluster::form(&addresses(&masters), &[]);
+            let url = RedisCluster::form(&addresses(&masters)?, &[]);
             Ok((url, masters))
         }
         "redis-sentinel" => {
@@ -66,7 +66,7 @@ pub(crate) fn start(kind: &str) -> Result<(String, Vec<Container>), String> {
                 ..REDIS
             };
             let containers = all(&[REDIS, REDIS, REDIS, sentinel, sentinel, sentinel])?;
-            let addresses = addresses(&containers);
+            let addresses = addresses(&containers)?;
             let (servers, sentinels) = addresses.split_at(3);
             let url = RedisSentinel::form(servers, sentinels);
             Ok((url, containers))
@@ -80,6 +80,6 @@ fn all(images: &[Image]) -> Result<Vec<Container>, String> {
 }
 
 /// The addresses at which containers reach each other, and on Linux this machine reaches them, too.
-fn addresses(containers: &[Container]) -> Vec<SocketAddr> {
+fn addresses(containers: &[Container]) -> Result<Vec<SocketAddr>, String> {
     containers.iter().map(Container::address).collect()
 }

@@ -5,8 +5,8 @@
 //! 2. the server's program on this machine, in a temporary directory, on a free port; for Redis the
 //!    one that `SESSION_TEST_REDIS_SERVER` names, of another version or Valkey's, if it is set, and
 //!    for MySQL that of `SESSION_TEST_MYSQL_SERVER`, by default MariaDB;
-//! 3. a container, where a Docker engine has an image: one that `cargo xtask images` made of this
-//!    machine's own programs, or an official one.
+//! 3. a container, where a Docker engine has an image: an official one, or one that
+//!    `cargo xtask images` made of this machine's own programs.
 //!
 //! `SESSION_TEST_SERVERS=local` rules out containers. `SESSION_TEST_SERVERS=docker` leaves only
 //! them, of the image that `SESSION_TEST_REDIS_IMAGE` or `SESSION_TEST_POSTGRES_IMAGE` names, if

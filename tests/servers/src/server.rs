@@ -44,11 +44,11 @@ impl Kind {
         }
 
         let mut remedies = vec![format!("set {}", self.variable)];
-        if let Some(official) = self.images.get(1) {
+        if let Some(official) = self.images.first() {
             if images::first_there(self.images).is_some() {
                 return None;
             }
-            remedies.push(format!("run `docker pull {official}`"));
+            remedies.push(format!("run `docker pull {official}` on a local engine"));
         }
         if cfg!(unix) {
             remedies.push("install it".to_owned());
@@ -117,10 +117,8 @@ struct Containers(Child);
 impl Containers {
     fn start(kind: &str) -> Result<(String, Guard), String> {
         let describe = |error: Error| format!("test-containers: {error}");
-        let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let mut child = Command::new(cargo)
-            .args(["run", "--package", "test-containers", "--", kind])
-            .current_dir(env!("CARGO_MANIFEST_DIR"))
+        let mut child = Self::command()
+            .arg(kind)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -135,6 +133,19 @@ impl Containers {
             return Err("its container does not start: see above".to_owned());
         }
         Ok((url.trim_end().to_owned(), Box::new(containers)))
+    }
+
+    fn command() -> Command {
+        // The tiers have built it. For this package alone, cargo would compile everything again.
+        if let Some(program) = env::var_os("SESSION_TEST_CONTAINERS") {
+            return Command::new(program);
+        }
+
+        let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+        cargo
+            .args(["run", "--package", "test-containers", "--"])
+            .current_dir(env!("CARGO_MANIFEST_DIR"));
+        cargo
     }
 }
 

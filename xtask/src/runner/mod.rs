@@ -447,7 +447,7 @@ mod tests {
         for (arguments, failed) in [
             (&["--ci"][..], 0),
             (&["--all"], 1),
-            (&["--only", "containers"], 1),
+            (&["--only", "containers,soak"], 1),
             (&["--all", "--excuse", "soak"], 1),
             (&["--all", "--excuse", "soak,containers"], 0),
         ] {

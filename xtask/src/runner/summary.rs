@@ -108,7 +108,7 @@ mod tests {
     fn the_summary_of_a_quick_run_names_what_is_left_to_ci() {
         let results = [("system", Report::default(), Duration::ZERO)];
         let text = summary(&results, Duration::ZERO, &options(&[])).join("\n");
-        let left = "\nleft to `--ci`: system (for the unchanged packages), recorded, signatures, ";
+        let left = "\nleft to `--ci`: system (for the unchanged packages), recorded, containers, ";
         assert!(text.contains(left), "{text}");
     }
 

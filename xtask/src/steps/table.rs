@@ -139,10 +139,10 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "containers",
-        why: "stores pass the suite on servers in containers, and the files of docs/containers start servers, where a Docker engine runs",
-        tier: Tier::Release,
+        why: "where Docker answers, stores pass the suite through testcontainers; with --all, the files of docs/containers also start servers",
+        tier: Tier::Ci,
         stage: Stage::Tests,
-        needs: &[REDIS, POSTGRES, MARIADB],
+        needs: &[REDIS, POSTGRES],
         run: Run::Programs(suites::containers),
     },
     Step {
