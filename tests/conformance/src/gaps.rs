@@ -205,11 +205,24 @@ const NEVER_CHECKED: &str = "\
 pub(crate) struct Report {
     /// Each with the name of its suite.
     gaps: Vec<(Gap, String)>,
+    /// The first words of a promise, and the line that replaces its risk and remedy.
+    notes: &'static [(&'static str, &'static str)],
     pub(crate) is_filtered: bool,
     pub(crate) has_ignored_suites: bool,
 }
 
 impl Report {
+    pub(crate) fn new(notes: &'static [(&'static str, &'static str)]) -> Self {
+        for (start, _) in notes {
+            let is_known = ALL.iter().any(|gap| gap.promise.starts_with(start));
+            assert!(is_known, "no promise begins with {start:?}");
+        }
+        Self {
+            notes,
+            ..Self::default()
+        }
+    }
+
     /// Notes an ignored case. It leaves no gap if it tests what the store does not promise.
     pub(crate) fn note(&mut self, suite: &str, reason: &str) {
         let gap = ALL.iter().find(|gap| reason.contains(gap.reason));
@@ -246,7 +259,12 @@ impl fmt::Display for Report {
                 [""] => writeln!(f, "- {}.", gap.promise)?,
                 _ => writeln!(f, "- {}.\n  In: {}.", gap.promise, suites.join(", "))?,
             }
-            writeln!(f, "  Risk: {}. To check: {}.", gap.risk, gap.remedy)?;
+
+            let mut notes = self.notes.iter();
+            match notes.find(|(start, _)| gap.promise.starts_with(start)) {
+                Some((_, note)) => writeln!(f, "  {note}")?,
+                None => writeln!(f, "  Risk: {}. To check: {}.", gap.risk, gap.remedy)?,
+            }
         }
         writeln!(f, "{NEVER_CHECKED}")
     }

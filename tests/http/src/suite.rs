@@ -68,34 +68,37 @@ where
     let serve: Serve = Arc::new(move |listener, site| Box::pin(serve(listener, site)));
     let runtime = Builder::new_multi_thread().enable_all().build();
     let runtime = Arc::new(runtime.expect("a runtime"));
-    let places = [("memory", Place::Memory), ("redis_encrypted", Place::Redis)];
-    let trials = places.into_iter().flat_map(|(name, place)| {
-        let serve = Arc::clone(&serve);
-        // Every case runs once with the hook, and once without unless it needs it.
-        let has_users = matches!(place, Place::Redis);
-        let given = Given {
-            serve,
-            place,
-            has_users,
-        };
-        let runtime = Arc::clone(&runtime);
 
-        let missing = test_servers::missing(name);
+    let mut trials = Vec::new();
+    for (name, place) in [("memory", Place::Memory), ("redis_encrypted", Place::Redis)] {
+        if let Some(reason) = test_servers::missing(name) {
+            trials.push(ignored(format!("{name}::all_cases"), reason));
+            continue;
+        }
 
-        cases::all().into_iter().map(move |case| {
-            let (given, runtime) = (given.clone(), Arc::clone(&runtime));
-            let reason = if unsupported.contains(&case.name) {
-                Some("in this framework, it is not supported".to_owned())
-            } else {
-                missing.clone()
+        for case in cases::all() {
+            let name = format!("{name}::{}", case.name);
+            if unsupported.contains(&case.name) {
+                let reason = "in this framework, it is not supported";
+                trials.push(ignored(name, reason.to_owned()));
+                continue;
+            }
+
+            let given = Given {
+                serve: Arc::clone(&serve),
+                place,
+                // Every case runs once with the hook, and once without unless it needs it.
+                has_users: matches!(place, Place::Redis),
             };
-            Trial::ignorable_test(format!("{name}::{}", case.name), move || match reason {
-                Some(reason) => Ok(Completion::ignored_with(reason)),
-                None => run(&runtime, &case, given).map(|()| Completion::Completed),
-            })
-        })
-    });
-    libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()
+            let runtime = Arc::clone(&runtime);
+            trials.push(Trial::test(name, move || run(&runtime, &case, given)));
+        }
+    }
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+fn ignored(name: String, reason: String) -> Trial {
+    Trial::ignorable_test(name, || Ok(Completion::ignored_with(reason)))
 }
 
 fn message(panic: &(dyn Any + Send)) -> &str {

@@ -11,6 +11,7 @@ mod cluster;
 mod draining;
 mod encrypted;
 mod multi_primary;
+mod notes;
 mod real_clock;
 mod sharded;
 
@@ -113,7 +114,7 @@ fn main() -> ExitCode {
     suites.extend(sharded::suites());
     suites.extend(draining::suites());
 
-    Suite::main_of(suites.into_iter().map(|(tier, name, suite)| {
+    let suites = suites.into_iter().map(|(tier, name, suite)| {
         if let Some(reason) = reason_to_ignore(tier, name) {
             return (name.to_owned(), suite.ignored(reason));
         }
@@ -135,7 +136,8 @@ fn main() -> ExitCode {
                 .fold(suite, |suite, case| suite.case(case, later))
         };
         (name.to_owned(), suite)
-    }))
+    });
+    Suite::main_with_notes(notes::NOTES, suites)
 }
 
 fn reason_to_ignore(tier: Tier, name: &str) -> Option<String> {

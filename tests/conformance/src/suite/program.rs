@@ -18,18 +18,29 @@ impl Suite {
     /// prints what it has not checked.
     #[must_use]
     pub fn main(self) -> ExitCode {
-        run(vec![(String::new(), self)])
+        run(vec![(String::new(), self)], Report::default())
     }
 
     /// As [`Suite::main`], for several stores in one program. What a store is called begins the
     /// names of its cases. They run at the same time, so give each store data of its own.
     #[must_use]
     pub fn main_of(suites: impl IntoIterator<Item = (String, Self)>) -> ExitCode {
+        Self::main_with_notes(&[], suites)
+    }
+
+    /// As [`Suite::main_of`], for this repository's stores, whose other tests close most gaps. Each
+    /// note has the first words of a promise, and the line that the closing report prints below it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn main_with_notes(
+        notes: &'static [(&'static str, &'static str)],
+        suites: impl IntoIterator<Item = (String, Self)>,
+    ) -> ExitCode {
         let prefixed = suites
             .into_iter()
             .map(|(name, suite)| (format!("{name}::"), suite))
             .collect();
-        run(prefixed)
+        run(prefixed, Report::new(notes))
     }
 
     fn trials(self, prefix: &str, report: &Arc<Mutex<Report>>) -> Vec<Trial> {
@@ -94,7 +105,7 @@ impl Suite {
 }
 
 /// Runs suites, each with the prefix of its tests' names.
-fn run(mut suites: Vec<(String, Suite)>) -> ExitCode {
+fn run(mut suites: Vec<(String, Suite)>, report: Report) -> ExitCode {
     // A program may call `main` several times.
     static RUNS: AtomicUsize = AtomicUsize::new(0);
     let number = RUNS.fetch_add(1, Ordering::Relaxed);
@@ -115,7 +126,7 @@ fn run(mut suites: Vec<(String, Suite)>) -> ExitCode {
     }
 
     let arguments = Arguments::from_args();
-    let report = Arc::default();
+    let report = Arc::new(Mutex::new(report));
     let trials = suites
         .into_iter()
         .flat_map(|(prefix, suite)| suite.trials(&prefix, &report));
