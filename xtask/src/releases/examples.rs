@@ -15,7 +15,7 @@ const PAGES: &str = "examples";
 const TESTS: &str = "examples/tests/main.rs";
 
 /// Git's patterns for these tests and programs.
-const PROGRAMS: [&str; 7] = [
+const PROGRAMS: [&str; 8] = [
     "examples/*.rs",
     ":!examples/openid",
     ":!examples/passkeys",
@@ -23,6 +23,7 @@ const PROGRAMS: [&str; 7] = [
     ":!examples/tests/accounts_*.rs",
     ":!examples/tests/django.rs",
     ":!examples/tests/docs.rs",
+    ":!examples/tests/release_build",
 ];
 
 /// The package of the OpenID examples, which has a `tests.rs` of its own.
