@@ -44,8 +44,17 @@ pub(crate) fn unit(context: &Context, programs: &[&Program]) -> Report {
 }
 
 pub(crate) fn suite(context: &Context, programs: &[&Program]) -> Report {
+    let mut arguments = MANY_AT_ONCE.to_vec();
+    // The step `containers` runs the same cases.
+    if context.is_whole_tier && context.tier == Tier::Ci && images::engine().is_ok() {
+        arguments.extend([
+            "--skip=redis_server_clock::",
+            "--skip=postgres_server_clock::",
+        ]);
+    }
+
     with_servers(context, &Choice::Usual, |variables| {
-        run(context, programs, &MANY_AT_ONCE, variables)
+        run(context, programs, &arguments, variables)
     })
 }
 
@@ -148,8 +157,7 @@ pub(crate) fn containers(context: &Context, programs: &[&Program]) -> Report {
 }
 
 fn in_containers(context: &Context, programs: &[&Program]) -> Result<Report, String> {
-    // The README's two runs.
-    let mut filters = vec!["redis_server_clock::", "postgres_server_clock::"];
+    let mut filters = Vec::new();
     if context.tier == Tier::Release {
         COMPOSE.ensure(&context.workspace)?;
         filters.extend([
@@ -159,14 +167,16 @@ fn in_containers(context: &Context, programs: &[&Program]) -> Result<Report, Str
             "postgres_test_clock::",
         ]);
     }
-
     images::make(&context.workspace)?;
     let variables = servers::in_containers(context)?;
-    let own = run(context, programs, &[], &Vec::new());
-    Ok(filters
-        .into_iter()
-        .map(|filter| run_part(context, STORES, filter, &variables))
-        .fold(own, Report::and))
+
+    // The README's two runs in one. Their full names would add the random histories in every tier.
+    let readme = ["_server_clock::", "--skip=mysql_server_clock::"];
+    let mut report = run_part(context, STORES, &readme, &variables);
+    for filter in filters {
+        report = report.and(run_part(context, STORES, &[filter], &variables));
+    }
+    Ok(report.and(run(context, programs, &[], &Vec::new())))
 }
 
 /// The suite on Valkey, on an older and a newer Redis than Debian's, and on MySQL.
@@ -281,14 +291,14 @@ fn browser_variables(context: &Context) -> Result<Variables, String> {
 fn filtered(context: &Context, choice: &Choice, runs: &[(&str, &str)]) -> Report {
     with_servers(context, choice, |variables| {
         runs.iter()
-            .map(|(name, filter)| run_part(context, name, filter, variables))
+            .map(|(name, filter)| run_part(context, name, &[filter], variables))
             .fold(Report::default(), Report::and)
     })
 }
 
-fn run_part(context: &Context, name: &str, filter: &str, variables: &Variables) -> Report {
+fn run_part(context: &Context, name: &str, filter: &[&str], variables: &Variables) -> Report {
     let named = context.tests(|program| program.kind == Kind::Integration && program.name == name);
-    let arguments = [&[filter][..], &MANY_AT_ONCE].concat();
+    let arguments = [filter, &MANY_AT_ONCE].concat();
     run(context, &named, &arguments, variables)
 }
 

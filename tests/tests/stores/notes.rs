@@ -18,6 +18,7 @@ pub(crate) const NOTES: &[(&str, &str)] = &[
     ),
     ("Outcomes are true when the connection", SUITE),
     ("A request that the server throttles", OUTAGES),
+    ("Every call ends within its timeout", OUTAGES),
     ("What needs the real clock", SUITE),
     ("Exact times", SUITE),
     ("Stores with different prefixes", SUITE),

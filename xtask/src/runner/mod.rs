@@ -110,6 +110,7 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
         jobs.map_or(2, NonZeroUsize::get),
     );
     context.verbose = options.verbose;
+    context.is_whole_tier = options.only.is_empty();
     match changes::packages(&context.workspace) {
         Ok(changed) => context.changed = changed,
         Err(why) => println!("no package counts as changed: {why}"),

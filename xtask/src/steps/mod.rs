@@ -59,6 +59,8 @@ pub(crate) struct Context {
     /// Set if passing tests are shown too.
     pub(crate) verbose: bool,
     pub(crate) tier: Tier,
+    /// Set if all steps of the tier run.
+    pub(crate) is_whole_tier: bool,
     /// The packages that differ from the merge base.
     pub(crate) changed: BTreeSet<String>,
     /// The files that differ from the last release, if git can tell.
@@ -76,6 +78,7 @@ impl Context {
             workspace,
             verbose: false,
             tier,
+            is_whole_tier: false,
             changed: BTreeSet::new(),
             unreleased: None,
             jobs,
