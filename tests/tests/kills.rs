@@ -44,7 +44,7 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     let kills = std::env::var("SESSION_TEST_KILLS").ok();
-    let is_release = Tier::for_sample() == Some(Tier::Release);
+    let is_release = Tier::current() == Some(Tier::Release);
     let kills = kills.map_or(if is_release { 200 } else { 40 }, |kills| {
         kills.parse().expect("a number")
     });
