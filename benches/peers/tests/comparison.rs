@@ -5,7 +5,9 @@
 //! ```
 //!
 //! Each library serves the same small application with its default settings, in process. The tests
-//! of actix-session start a `redis-server`, which has to be installed.
+//! on Redis start a `redis-server`, which has to be installed.
+
+mod redis_store;
 
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -142,8 +144,7 @@ mod tower_sessions_and_axum_login {
     }
 
     /// This depends on the store. `MemoryStore` and the SQL stores save with an upsert, which
-    /// restores the deleted session. `tower-sessions-redis-store` saves with `SET XX`, which does
-    /// not.
+    /// restores the deleted session. The module `redis_store` has the exception.
     #[tokio::test]
     async fn a_write_during_a_sign_out_signs_the_user_in_again() {
         assert_eq!(write_during_sign_out(browser()).await, [ALICE, ALICE]);
