@@ -36,11 +36,13 @@
     reason = "a test whose server is missing fails by panicking"
 )]
 
+mod application;
 mod authority;
 mod balancer;
 mod device;
 mod disk;
 pub mod images;
+mod markdown;
 mod mysql;
 pub mod nodes;
 mod openid;
@@ -58,10 +60,12 @@ mod server;
 #[cfg_attr(windows, path = "system/windows.rs")]
 mod system;
 
+pub use application::Application;
 pub use authority::Authority;
 pub use balancer::Balancer;
 pub use device::DeviceKey;
 pub use disk::SmallDisk;
+pub use markdown::{code_block, code_blocks};
 pub use mysql::{MySqlServer, mysql};
 pub use openid::OpenIdServer;
 pub use pooler::Pooler;
