@@ -3,6 +3,9 @@
 #[cfg(test)]
 mod api_page;
 
+#[cfg(test)]
+use test_servers::{code_block, code_blocks};
+
 macro_rules! pages {
     ($($name:ident: $file:literal),* $(,)?) => {
         $(#[cfg(doctest)]
@@ -62,10 +65,7 @@ pages! {
 /// A sign-in can compile and still be wrong, so the README shows code that `main.rs` runs.
 #[test]
 fn the_readme_shows_the_sign_in_that_is_tested() {
-    let (_, rest) = include_str!("../../README.md")
-        .split_once("```rs\n")
-        .unwrap();
-    let (block, _) = rest.split_once("```").unwrap();
+    let block = code_block(include_str!("../../README.md"), "rs");
     assert!(block.contains("sign_in_as"));
 
     for item in block.split("\n\n") {
@@ -77,9 +77,8 @@ fn the_readme_shows_the_sign_in_that_is_tested() {
 #[test]
 fn the_page_on_tower_sessions_shows_the_sign_in_that_is_tested() {
     let page = include_str!("../../docs/from-tower-sessions.md");
-    let mut blocks = page.split("```rust\n").skip(1);
-    let block = blocks.find(|block| block.contains("sign_in_as"));
-    let (block, _) = block.unwrap().split_once("```").unwrap();
+    let mut blocks = code_blocks(page, "rust");
+    let block = blocks.find(|block| block.contains("sign_in_as")).unwrap();
 
     let shown = block
         .lines()
@@ -98,17 +97,14 @@ fn the_pages_show_the_files_that_are_tested() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: String| std::fs::read_to_string(folder.join(path)).unwrap();
     let unindented = |code: &str| code.lines().map(str::trim).collect::<Vec<_>>().join("\n");
-    let first_block = |page: &str, fence: &str| {
-        let text = read(format!("../docs/{page}.md"));
-        let (_, rest) = text.split_once(fence).unwrap();
-        rest.split_once("```").unwrap().0.to_owned()
-    };
+    let first_block =
+        |page: &str, label| code_block(&read(format!("../docs/{page}.md")), label).to_owned();
 
-    let tutorial = first_block("tutorial", "```rust,no_run\n");
+    let tutorial = first_block("tutorial", "rust,no_run");
     assert_eq!(tutorial, read("tutorial/main.rs".into()));
 
     // The checklist's `main` is the tutorial's, except where it hands over to `live.rs`.
-    let live = first_block("go-live", "```rs\n");
+    let live = first_block("go-live", "rs");
     let is_new = |line: &&str| !tutorial.lines().any(|known| known == *line);
     let new_lines: Vec<_> = live.lines().filter(is_new).map(str::trim).collect();
     let serve = "live::serve(app, Site::from_env()?, db).await";
@@ -119,12 +115,12 @@ fn the_pages_show_the_files_that_are_tested() {
         ("from-actix-session", "session-actix"),
     ] {
         let program = read(format!("../{package}/tests/bridge/guide.rs"));
-        assert_eq!(first_block(page, "```rs\n"), program, "docs/{page}.md");
+        assert_eq!(first_block(page, "rs"), program, "docs/{page}.md");
     }
 
     let chat = unindented(&read("chat.rs".into()));
-    for fence in ["```rust\n", "```js\n"] {
-        let shown = unindented(&first_block("websockets", fence));
+    for label in ["rust", "js"] {
+        let shown = unindented(&first_block("websockets", label));
         assert!(chat.contains(&shown), "not as in chat.rs:\n{shown}");
     }
 
@@ -137,7 +133,7 @@ fn the_pages_show_the_files_that_are_tested() {
         ("change-email", "change_email"),
         ("delete-account", "delete_account"),
     ] {
-        let shown = unindented(&first_block(page, "```rust\n"));
+        let shown = unindented(&first_block(page, "rust"));
         let code = unindented(&read(format!("accounts/{file}.rs")));
         assert!(code.contains(&shown), "docs/{page}.md is not as {file}.rs");
     }
@@ -146,9 +142,7 @@ fn the_pages_show_the_files_that_are_tested() {
 #[test]
 fn the_page_on_outages_shows_the_limit_that_is_tested() {
     let page = include_str!("../../docs/outages.md");
-    let (_, block) = page.split_once("```rust\n").unwrap();
-    let (block, _) = block.split_once("```").unwrap();
-    assert!(include_str!("overload.rs").contains(block));
+    assert!(include_str!("overload.rs").contains(code_block(page, "rust")));
 }
 
 #[test]
@@ -158,9 +152,8 @@ fn the_page_on_tenants_shows_the_code_that_is_tested() {
         unindented(include_str!("../tenants.rs")) + &unindented(include_str!("tenancy.rs"));
 
     let page = include_str!("../../docs/tenants.md");
-    let (_, blocks) = page.split_once("```rust\n").unwrap();
-    for block in blocks.split("```rust\n") {
-        let (shown, _) = block.split_once("```").unwrap();
+    assert_ne!(code_blocks(page, "rust").count(), 0);
+    for shown in code_blocks(page, "rust") {
         assert!(tested.contains(&unindented(shown)), "not tested:\n{shown}");
     }
 }

@@ -199,7 +199,7 @@ fn the_pages_show_the_code_that_is_tested() {
         (include_str!("../../docs/session-data.md"), "fn check_out"),
         (include_str!("../../docs/mfa.md"), "fn check_code"),
     ] {
-        let mut blocks = page.split("```rust\n");
+        let mut blocks = test_servers::code_blocks(page, "rust");
         let block = blocks.find(|block| block.contains(handler)).unwrap();
         let (_, after_imports) = block.split_once("\n\n").unwrap();
         let (shown, _) = after_imports.split_once("// Stand-ins").unwrap();

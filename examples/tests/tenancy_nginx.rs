@@ -2,23 +2,17 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::process::Stdio;
 
 use tempfile::TempDir;
-use test_servers::{Authority, Balancer, free_port, until};
-use tokio::process::{Child, Command};
+use test_servers::{Application, Authority, Balancer, code_block, free_port, until};
+use tokio::process::Command;
 
 const CHECKLIST: &str = include_str!("../../docs/go-live.md");
 const PAGE: &str = include_str!("../../docs/tenants.md");
 
-fn nginx_block(page: &str) -> &str {
-    let (_, rest) = page.split_once("```nginx\n").unwrap();
-    rest.split_once("```").unwrap().0
-}
-
 /// Returns the checklist's file, with the changes of the page on tenants.
 fn nginx_file() -> String {
-    let mut file = nginx_block(CHECKLIST).to_owned();
+    let mut file = code_block(CHECKLIST, "nginx").to_owned();
 
     let (_, table) = PAGE.split_once("| replace | with |\n|---|---|\n").unwrap();
     for row in table.lines().take_while(|line| line.starts_with('|')) {
@@ -27,7 +21,7 @@ fn nginx_file() -> String {
         file = file.replace(cells[1], cells[3]);
     }
 
-    let (first_line, others) = nginx_block(PAGE).split_once('\n').unwrap();
+    let (first_line, others) = code_block(PAGE, "nginx").split_once('\n').unwrap();
     let file = file.replace("proxy_buffering off;", others);
     format!("{first_line}\n{file}")
 }
@@ -37,18 +31,16 @@ fn free_address() -> String {
 }
 
 /// Starts the example, and returns it with its public address.
-fn start_example(site_url: Option<&str>) -> (Child, String) {
+fn start_example(site_url: Option<&str>) -> (Application, String) {
     let address = free_address();
-    let example = Command::new(env!("CARGO_BIN_EXE_tenants"))
-        .env_remove("SITE_URL")
-        .envs(site_url.map(|url| ("SITE_URL", url)))
-        .env("SECRET", crate::KEY)
-        .env("LISTEN", &address)
-        .env("LISTEN_PRIVATE", free_address())
-        .stdout(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .unwrap();
+    let example = Application::start(
+        std::process::Command::new(env!("CARGO_BIN_EXE_tenants"))
+            .env_remove("SITE_URL")
+            .envs(site_url.map(|url| ("SITE_URL", url)))
+            .env("SECRET", crate::KEY)
+            .env("LISTEN", &address)
+            .env("LISTEN_PRIVATE", free_address()),
+    );
     assert!(until(|| TcpStream::connect(&address).is_ok()));
     (example, address)
 }
@@ -95,7 +87,7 @@ impl Browser {
 }
 
 struct Deployment {
-    example: Child,
+    example: Application,
     secure: String,
     plain: String,
     authority: Authority,
@@ -174,7 +166,7 @@ async fn the_cache_keeps_each_tenants_public_page_apart() {
     visitor.expect(&[beta], "This is beta.").await;
 
     // Now only the cache can respond.
-    live.example.kill().await.unwrap();
+    live.example.kill();
     visitor.expect(&[acme], "This is acme.").await;
     visitor.expect(&[beta], "This is beta.").await;
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use session_core::{Clock as _, ManualClock, SystemClock};
 use store_cluster::{ClusterStore, ClusterStoreBuilder, Credentials};
 use tempfile::TempDir;
+use test_servers::code_block;
 
 use crate::page;
 use crate::prometheus::{assert_alerts, scrape};
@@ -22,7 +23,7 @@ impl Cluster {
     /// Makes certificates by the page, valid for this many days.
     fn new(days: u32) -> Self {
         let (certificates, host) = (tempfile::tempdir().unwrap(), host());
-        let commands = page::commands(PAGE).replace("-days 825", &format!("-days {days}"));
+        let commands = code_block(PAGE, "sh").replace("-days 825", &format!("-days {days}"));
         page::run(&commands, certificates.path());
         Self { certificates, host }
     }
@@ -162,7 +163,7 @@ async fn a_renewed_certificate_that_cannot_be_used_is_logged_with_the_reason() {
     let cluster = Cluster::new(825);
     let server = cluster.start(0);
 
-    let commands = page::commands(PAGE).replace(",clientAuth", "");
+    let commands = code_block(PAGE, "sh").replace(",clientAuth", "");
     let renewal: Vec<_> = commands.lines().skip(1).collect();
     page::run(&renewal.join("\n"), cluster.certificates.path());
     logs(&server, "extended key usage for client authentication", 1).await;

@@ -3,12 +3,6 @@
 use std::path::Path;
 use std::process::Command;
 
-/// Returns the first block of shell commands.
-pub(crate) fn commands(page: &str) -> &str {
-    let (_, rest) = page.split_once("```sh\n").unwrap();
-    rest.split_once("```").unwrap().0
-}
-
 /// Returns the code in one column of the table under a heading.
 pub(crate) fn column<'a>(page: &'a str, heading: &str, index: usize) -> Vec<&'a str> {
     let (_, rest) = page.split_once(&format!("# {heading}\n")).unwrap();

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use test_servers::{PostgresServer, RedisServer};
+use test_servers::{PostgresServer, RedisServer, code_block};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
 use crate::page;
@@ -40,7 +40,10 @@ impl Site {
     async fn start(common: &str, before: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         for key in ["old.pem", "new.pem"] {
-            page::run(&page::commands(PAGE).replace("new.pem", key), folder.path());
+            page::run(
+                &code_block(PAGE, "sh").replace("new.pem", key),
+                folder.path(),
+            );
         }
         let common = format!("{common} --max-sessions=100");
         let start = async || RwLock::new(start_server(&folder, &common, before).await);

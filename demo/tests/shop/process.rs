@@ -1,10 +1,10 @@
 //! The program from an operator's point of view.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use reqwest::StatusCode;
 use serde_json::json;
+use test_servers::Application;
 
 use crate::in_flight::InFlight;
 use crate::support::{Server, eventually};
@@ -64,18 +64,10 @@ async fn the_default_store_is_a_file_that_two_processes_share() {
 #[test]
 fn the_start_line_names_the_file_for_the_command() {
     let place = tempfile::tempdir().unwrap();
-    let mut demo = Command::new(env!("CARGO_BIN_EXE_demo"))
-        .args(["--listen", "127.0.0.1:0"])
-        .current_dir(&place)
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    let line = BufReader::new(demo.stdout.take().unwrap()).lines().next();
-    demo.kill().unwrap();
-    demo.wait().unwrap();
+    let mut demo = Command::new(env!("CARGO_BIN_EXE_demo"));
+    demo.args(["--listen", "127.0.0.1:0"]).current_dir(&place);
 
-    let line = line.unwrap().unwrap();
+    let line = Application::start(&mut demo).next_line().unwrap();
     assert!(line.contains(" store sqlite:demo-sessions.db "), "{line}");
 }
 

@@ -1,14 +1,13 @@
 //! Every secret that the program reads, damaged as editors, shells and secret managers do it. It
 //! may be accepted or refused, but appears in no error and no log line, as text or as numbers.
 
-use std::fs::{self, File, Permissions};
-use std::io::{BufRead as _, BufReader};
+use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use store_cluster::{ClusterStore, Credentials};
 use tempfile::TempDir;
-use test_servers::{Authority, MySqlServer, PostgresServer, RedisServer};
+use test_servers::{Application, Authority, MySqlServer, PostgresServer, RedisServer};
 
 const PASSWORD: &str = "zq7hunter2xk";
 const HEX: &str = "8f3a1c9e5b7d2046e1f8a3c5970b4d62f0e9d8c7b6a5948372615f4e3d2c1b0a";
@@ -73,24 +72,21 @@ impl Site {
 
     /// Runs the program until it is ready or has failed.
     fn run(&mut self, flags: &[&str], variables: &[(&str, &str)]) {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_demo"))
+        let mut command = Command::new(env!("CARGO_BIN_EXE_demo"));
+        command
             .args(["--listen", "127.0.0.1:0"])
             .args(flags)
             // Reading the system's authorities would take most of the time.
             .env("SSL_CERT_FILE", "/dev/null")
             .env_remove("SSL_CERT_DIR")
             .envs(variables.iter().copied())
-            .current_dir(&self.folder)
-            .stdout(Stdio::piped())
-            .stderr(File::create(self.path("log")).unwrap())
-            .spawn()
-            .unwrap();
-        BufReader::new(program.stdout.take().unwrap())
-            .lines()
-            .next();
-        program.kill().unwrap();
-        program.wait().unwrap();
-        self.inspect(&self.read("log"));
+            .current_dir(&self.folder);
+
+        let mut program = Application::start(&mut command);
+        program.next_line();
+        program.kill();
+        program.wait();
+        self.inspect(&program.log());
     }
 
     /// The program prints the chain of causes; a `main` that returns the error prints its `Debug`.

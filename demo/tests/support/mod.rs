@@ -2,18 +2,18 @@
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use reqwest::cookie::{CookieStore, Jar};
 use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde_json::{Value, json};
+use test_servers::Application;
 pub(crate) use test_servers::eventually;
 
 pub(crate) const HTML: &str = "text/html; charset=utf-8";
@@ -23,10 +23,8 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
 /// The demo in a process of its own, on a port of its own. The process is killed on drop.
 pub(crate) struct Server {
-    child: Child,
+    process: Application,
     pub(crate) base: String,
-    log: Arc<Mutex<String>>,
-    reader: Option<JoinHandle<()>>,
 }
 
 impl Server {
@@ -55,39 +53,9 @@ impl Server {
     /// Does the same as [`Server::start_in`] with this program, which may be the demo of another
     /// release.
     pub(crate) fn run(program: &Path, place: &Path, flags: &[&str]) -> Self {
-        let mut child = Command::new(program)
-            .args(flags)
-            .current_dir(place)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .expect("the demo starts");
-        let mut errors = child.stderr.take().expect("stderr is piped");
-        let log = Arc::new(Mutex::new(String::new()));
-        let kept = Arc::clone(&log);
-        let reader = std::thread::spawn(move || {
-            let mut bytes = [0; 4096];
-            while let Ok(count @ 1..) = errors.read(&mut bytes) {
-                let text = String::from_utf8_lossy(&bytes[..count]);
-                kept.lock().unwrap().push_str(&text);
-            }
-        });
-        let mut line = String::new();
-        BufReader::new(child.stdout.as_mut().expect("stdout is piped"))
-            .read_line(&mut line)
-            .expect("the demo says where it listens");
-        // The demo prints its address once it is ready. Without that line the process has ended,
-        // and the log says why.
-        let Some(base) = line.split_whitespace().next().map(str::to_owned) else {
-            reader.join().expect("its log is read");
-            panic!("no address: {}", log.lock().unwrap());
-        };
-        Self {
-            child,
-            base,
-            log,
-            reader: Some(reader),
-        }
+        let mut process = Application::start(Command::new(program).args(flags).current_dir(place));
+        let base = process.address();
+        Self { process, base }
     }
 
     /// Returns a new client with a cookie store of its own.
@@ -118,12 +86,12 @@ impl Server {
 
     /// Returns the log so far.
     pub(crate) fn log(&self) -> String {
-        self.log.lock().unwrap().clone()
+        self.process.log()
     }
 
     /// Returns `true` while the process is running.
     pub(crate) fn is_running(&mut self) -> bool {
-        self.child.try_wait().expect("its state is known").is_none()
+        self.process.child.try_wait().unwrap().is_none()
     }
 
     /// Sends SIGTERM, as an operating system does to stop a program.
@@ -134,7 +102,7 @@ impl Server {
     /// Suspends the process, and waits until all its threads have stopped.
     pub(crate) fn pause(&self) {
         self.signal("-STOP");
-        let threads = format!("/proc/{}/task", self.child.id());
+        let threads = format!("/proc/{}/task", self.process.child.id());
         let runs = |thread: std::io::Result<std::fs::DirEntry>| {
             let status = std::fs::read_to_string(thread.unwrap().path().join("status"));
             status.is_ok_and(|status| !status.contains("T (stopped)"))
@@ -151,13 +119,12 @@ impl Server {
 
     /// Kills the process without a warning, like a power failure.
     pub(crate) fn kill(&mut self) {
-        self.child.kill().expect("it is there");
-        self.child.wait().expect("it ends");
+        self.process.kill();
     }
 
     fn signal(&self, signal: &str) {
         let status = Command::new("kill")
-            .args([signal, &self.child.id().to_string()])
+            .args([signal, &self.process.child.id().to_string()])
             .status()
             .expect("kill runs");
         assert!(status.success());
@@ -166,11 +133,7 @@ impl Server {
     /// Waits until the process has ended and its log is complete. Returns `true` if the exit status
     /// is success.
     pub(crate) fn wait(&mut self) -> bool {
-        let status = self.child.wait().expect("it ends");
-        if let Some(reader) = self.reader.take() {
-            reader.join().expect("its log is read");
-        }
-        status.success()
+        self.process.wait()
     }
 
     /// Returns one value from `/metrics`. `name` includes the labels, as in the output.
@@ -211,16 +174,6 @@ impl Server {
         let stream = TcpStream::connect(address).expect("it listens");
         stream.set_read_timeout(Some(LIMIT)).unwrap();
         stream
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        if let Some(reader) = self.reader.take() {
-            let _ = reader.join();
-        }
     }
 }
 

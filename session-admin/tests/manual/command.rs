@@ -52,8 +52,7 @@ async fn the_manual_shows_what_the_command_prints() {
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 
-    let block = MANUAL.split("```console\n").nth(1).unwrap();
-    let block = block.split("```").next().unwrap();
+    let block = test_servers::code_block(MANUAL, "console");
     let mut ids = BTreeMap::new();
     for step in block.split("$ sessions ").skip(1) {
         let (line, expected) = step.split_once('\n').unwrap();

@@ -12,7 +12,7 @@ use axum::routing::{get, post};
 use session_tower::{Error, Session, SessionLayer, Sessions, SignIn, SignedIn, Site, healthz};
 use store_memory::MemoryStore;
 use tempfile::TempDir;
-use test_servers::{Authority, Balancer, free_port};
+use test_servers::{Authority, Balancer, code_block, free_port};
 use tokio::net::TcpListener;
 
 const PAGE: &str = include_str!("../../../docs/go-live.md");
@@ -63,9 +63,7 @@ impl Deployment {
         fs::write(folder.path().join("ca.pem"), authority.pem()).unwrap();
 
         let store = MemoryStore::new();
-        let (_, rest) = PAGE.split_once("```nginx").unwrap();
-        let (file, _) = rest.split_once("```").unwrap();
-        let file = file
+        let file = code_block(PAGE, "nginx")
             .replace("10.0.0.1:3000", &serve("one", store.clone(), &site).await)
             .replace("10.0.0.2:3000", &serve("two", store, &site).await)
             .replace("listen 80", &format!("listen {plain}"))

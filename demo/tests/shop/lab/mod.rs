@@ -6,19 +6,19 @@ mod surroundings;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use reqwest::StatusCode;
 use serde_json::{Value, json};
+use test_servers::Application;
 
 use crate::support::{Client, eventually, host, json_of};
 
 /// The lab in a process of its own. It is killed on drop, and its servers end with it.
 struct Lab {
-    child: Child,
+    process: Application,
     base: String,
 }
 
@@ -29,16 +29,9 @@ impl Lab {
     }
 
     fn run(command: &mut Command) -> Self {
-        let mut child = command.spawn().expect("the lab starts");
-        let mut line = String::new();
-        BufReader::new(child.stdout.as_mut().unwrap())
-            .read_line(&mut line)
-            .unwrap();
-        let base = line.split_whitespace().next().expect("an address");
-        Self {
-            child,
-            base: base.to_owned(),
-        }
+        let mut process = Application::start(command);
+        let base = process.address();
+        Self { process, base }
     }
 
     async fn state(&self) -> Value {
@@ -73,21 +66,13 @@ impl Lab {
     }
 }
 
-impl Drop for Lab {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 fn command(programs: &[PathBuf]) -> Command {
     let folders = programs.iter().map(|program| program.parent().unwrap());
     let mut command = Command::new(env!("CARGO_BIN_EXE_demo"));
     command
         .arg("lab")
         .env("PATH", std::env::join_paths(folders).unwrap())
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped());
+        .stdin(Stdio::null());
     command
 }
 
@@ -389,13 +374,12 @@ async fn only_its_own_page_may_use_it_and_all_its_processes_end_with_it() {
     // It listens on one address alone: its port is free on the others.
     TcpListener::bind(format!("{}:{port}", host())).unwrap();
 
-    let processes = descendants(lab.child.id());
+    let processes = descendants(lab.process.child.id());
     assert!(
         processes.len() >= 4,
         "two servers, a shell and the storage: {processes:?}"
     );
-    lab.child.kill().unwrap();
-    lab.child.wait().unwrap();
+    lab.process.kill();
     eventually("all its processes have ended", async || {
         !processes.iter().any(|process| is_running(*process))
     })
@@ -418,7 +402,7 @@ async fn the_page_is_served_on_the_address_of_listen() {
     );
 
     let mut second = command(&[]);
-    let second = second.args(["--listen", address]).stderr(Stdio::piped());
+    let second = second.args(["--listen", address]);
     let error = String::from_utf8(second.output().unwrap().stderr).unwrap();
     assert!(
         error.contains(&format!("cannot listen on {address}")),

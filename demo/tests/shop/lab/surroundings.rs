@@ -79,7 +79,7 @@ async fn the_storage_outlives_the_servers_and_its_folder_ends_with_the_terminal(
 
     let folders = || temporary.path().read_dir().unwrap().count();
     assert_eq!(folders(), 1);
-    let hang_up = format!("kill -HUP {}", lab.child.id());
+    let hang_up = format!("kill -HUP {}", lab.process.child.id());
     Command::new("sh").args(["-c", &hang_up]).status().unwrap();
     // Under `nohup` the signal is ignored, and this ends the lab.
     drop(lab);

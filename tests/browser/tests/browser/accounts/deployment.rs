@@ -10,7 +10,7 @@ use session_conformance::{Proxy, Traffic};
 use session_tower::{Sessions, Site};
 use store_memory::MemoryStore;
 use tempfile::TempDir;
-use test_servers::{Authority, Balancer, free_port};
+use test_servers::{Authority, Balancer, code_block, free_port};
 use tokio::sync::{RwLock, mpsc, watch};
 use tokio::time::{sleep, timeout};
 
@@ -125,9 +125,7 @@ fn start_nginx(port: u16, app_port: u16) -> Balancer {
     let app = format!("127.0.0.1:{app_port}");
     let (chain, key) = Authority::new().issue("127.0.0.1");
 
-    let (_, rest) = CHECKLIST.split_once("```nginx").unwrap();
-    let (file, _) = rest.split_once("```").unwrap();
-    let file = file
+    let file = code_block(CHECKLIST, "nginx")
         .replace("10.0.0.1:3000", &app)
         .replace("10.0.0.2:3000", &app)
         .replace("listen 80", &format!("listen 127.0.0.1:{}", free_port()))

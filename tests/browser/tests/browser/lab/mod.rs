@@ -3,19 +3,19 @@
 mod readers;
 mod timing;
 
-use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use reqwest::Client;
 use serde_json::{Value, json};
+use test_servers::Application;
 
 use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 
 /// The lab in a process of its own. It is killed on drop, and its servers end with it.
 struct Lab {
-    child: Child,
+    _process: Application,
     base: String,
 }
 
@@ -27,18 +27,13 @@ impl Lab {
 
     /// Starts the lab on a machine that has only the programs in these folders.
     fn with_path(programs: &[&Path]) -> Self {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_lab"))
-            .arg("lab")
-            .env("PATH", std::env::join_paths(programs).unwrap())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut line = String::new();
-        let mut output = BufReader::new(child.stdout.as_mut().unwrap());
-        output.read_line(&mut line).unwrap();
-        let base = line.split_whitespace().next().expect("an address");
-        let base = base.to_owned();
-        Self { child, base }
+        let path = std::env::join_paths(programs).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_lab"));
+        let mut process = Application::start(command.arg("lab").env("PATH", path));
+        Self {
+            base: process.address(),
+            _process: process,
+        }
     }
 
     /// Kills or starts something behind the page's back.
@@ -55,13 +50,6 @@ impl Lab {
         tab.prefers("prefers-reduced-motion", "reduce").await;
         signed_in(&tab, [30; 3]).await;
         tab
-    }
-}
-
-impl Drop for Lab {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
