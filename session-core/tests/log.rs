@@ -3,9 +3,7 @@
 
 #![cfg(test)]
 
-use std::cell::RefCell;
-use std::io::Write;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::adapter::Presented;
@@ -13,43 +11,9 @@ use session_core::adapter::bridge::{Entries, Expiry, Mirror, Settings};
 use session_core::{ProviderSession, SessionHandle, Sessions, Timeouts};
 use store_memory::MemoryStore;
 use test_example::{Db, User};
+use test_support::log::Log;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
-
-thread_local! {
-    static LOG: RefCell<Vec<u8>> = RefCell::default();
-}
-
-struct Log;
-
-impl Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        LOG.with_borrow_mut(|log| log.write(bytes))
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
-}
-
-impl Log {
-    fn capture() {
-        static ONCE: Once = Once::new();
-        let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
-        ONCE.call_once(|| subscriber.with_writer(|| Self).init());
-    }
-
-    /// Returns this thread's warnings since the last call.
-    fn take() -> String {
-        String::from_utf8(LOG.take()).unwrap()
-    }
-
-    #[track_caller]
-    fn assert_one_line(remedy: &str) {
-        let log = Self::take();
-        assert!(log.lines().count() == 1 && log.contains(remedy), "{log:?}");
-    }
-}
 
 fn visitor() -> SessionHandle {
     let sessions = Sessions::builder(MemoryStore::new()).users(Db::default());

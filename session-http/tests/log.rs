@@ -3,50 +3,11 @@
 
 #![cfg(test)]
 
-use std::fmt::{Debug, Write as _};
-use std::sync::{Arc, Mutex};
-
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, request};
 use session_core::{SessionHandle, Sessions, SignIn, TokenFormat};
 use session_http::{CookieOptions, RequestHead, SameOrigin, Site, Transport};
 use store_memory::MemoryStore;
-use tracing::field::{Field, Visit};
-use tracing::span::{Attributes, Id, Record};
-use tracing::{Event, Metadata, Subscriber};
-
-/// All that is logged on this thread.
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<String>>);
-
-struct Line<'a>(&'a mut String);
-
-impl Visit for Line<'_> {
-    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        let _ = writeln!(self.0, "{}={value:?}", field.name());
-    }
-}
-
-impl Subscriber for Log {
-    fn enabled(&self, _: &Metadata<'_>) -> bool {
-        true
-    }
-
-    fn new_span(&self, _: &Attributes<'_>) -> Id {
-        Id::from_u64(1)
-    }
-
-    fn record(&self, _: &Id, _: &Record<'_>) {}
-
-    fn record_follows_from(&self, _: &Id, _: &Id) {}
-
-    fn event(&self, event: &Event<'_>) {
-        event.record(&mut Line(&mut self.0.lock().unwrap()));
-    }
-
-    fn enter(&self, _: &Id) {}
-
-    fn exit(&self, _: &Id) {}
-}
+use test_support::log::{Level, Log};
 
 /// Plays a request, and returns the cookie that the response sets.
 async fn play(
@@ -79,12 +40,9 @@ async fn sign_in(session: &SessionHandle) {
 
 /// Returns what is logged while `work` runs.
 async fn logged(work: impl Future<Output = ()>) -> String {
-    let log = Log::default();
-    let guard = tracing::subscriber::set_default(log.clone());
+    Log::capture_at(Level::TRACE);
     work.await;
-    drop(guard);
-    let text = log.0.lock().unwrap();
-    text.clone()
+    Log::take()
 }
 
 fn transport(options: CookieOptions) -> Transport {
@@ -218,7 +176,7 @@ async fn a_sign_in_is_logged_with_who_it_was_and_from_where_unless_nobody_wants_
     };
     let log = logged(sign_in_to(Sessions::new(MemoryStore::new()))).await;
     for part in [
-        "message=signed in",
+        "sessions: signed in",
         "user=\"alice\"",
         "client=192.0.2.7",
         "browser=\"Mozilla/5.0\"",
@@ -260,7 +218,7 @@ async fn links_are_logged_with_their_user_and_purpose_and_without_their_token() 
         "spent",
         "refused: `Users::load` does not find its user",
     ] {
-        let line = format!("message=link {message}\nuser=\"alice\"\npurpose=\"reset\"");
+        let line = format!("sessions: link {message} user=\"alice\" purpose=\"reset\"");
         assert!(log.contains(&line), "{line}: {log}");
     }
     assert!(tokens.iter().all(|token| !log.contains(&token[..16])));

@@ -3,8 +3,6 @@
 
 #![cfg(test)]
 
-use std::io;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use session_core::adapter::HandlerOutcome;
@@ -12,26 +10,10 @@ use session_core::{ManualClock, SessionHandle, Sessions, Timeouts};
 use session_token::{Secret, Tokens};
 use store_memory::MemoryStore;
 use test_example::{Db, User};
+use test_support::log::Log;
 
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 const OTHER: &str = "0f1e2d3c4b5a69788796a5b4c3d2e1f00112233445566778899aabbccddeeff0";
-
-#[derive(Default)]
-struct Log(Mutex<String>);
-
-impl io::Write for &Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0
-            .lock()
-            .unwrap()
-            .push_str(&String::from_utf8_lossy(bytes));
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
 
 /// Returns a request of a phone that has just signed in, and its refresh token.
 async fn phone(tokens: &Tokens, timeouts: Option<Timeouts>) -> (SessionHandle, String) {
@@ -52,11 +34,7 @@ async fn phone(tokens: &Tokens, timeouts: Option<Timeouts>) -> (SessionHandle, S
 
 #[tokio::test]
 async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() {
-    let log = Arc::new(Log::default());
-    let subscriber = tracing_subscriber::fmt()
-        .with_max_level(tracing::Level::WARN)
-        .with_writer(Arc::clone(&log));
-    let _guard = tracing::subscriber::set_default(subscriber.finish());
+    Log::capture();
 
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
@@ -88,7 +66,7 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
     request.sign_out_others().await.unwrap();
     tokens.renew(&request, &token).await.unwrap();
     request.commit(HandlerOutcome::Answered).await;
-    assert_eq!(*log.0.lock().unwrap(), "");
+    assert_eq!(Log::take(), "");
 
     for _ in 0..2 {
         let (request, token) = phone(&tokens, None).await;
@@ -107,7 +85,7 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
         phone(&brief, None).await;
     }
 
-    let log = log.0.lock().unwrap();
+    let log = Log::take();
     for remedy in [
         ".timeouts(",
         "Tokens::sign_out_others",

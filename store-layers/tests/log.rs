@@ -2,12 +2,10 @@
 
 #![cfg(test)]
 
-use std::io;
-use std::sync::Mutex;
-
 use session_core::store::{SessionStore as _, Sharding};
 use store_layers::{Connecting, Encrypted, EncryptedBuilder, EncryptionKey};
 use store_memory::MemoryStore;
+use test_support::log::{Level, Log};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
@@ -21,10 +19,9 @@ fn log_of(builder: EncryptedBuilder<MemoryStore>) -> String {
 }
 
 fn logged(work: impl FnOnce()) -> String {
-    let (reader, writer) = io::pipe().unwrap();
-    let subscriber = tracing_subscriber::fmt().with_writer(Mutex::new(writer));
-    tracing::subscriber::with_default(subscriber.finish(), work);
-    io::read_to_string(reader).unwrap()
+    Log::capture_at(Level::INFO);
+    work();
+    Log::take()
 }
 
 #[test]

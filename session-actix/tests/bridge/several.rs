@@ -10,6 +10,7 @@ use futures_util::FutureExt;
 use session_actix::bridge::Bridge;
 use session_actix::{CookieOptions, SessionMiddleware, Sessions};
 use store_memory::MemoryStore;
+use test_support::log::Log;
 
 use crate::app::{Browser, Server, response_of, steps};
 
@@ -37,13 +38,8 @@ async fn browser(service: impl HttpServiceFactory + 'static) -> Browser {
 
 #[actix_web::test]
 async fn bridges_side_by_side_keep_their_users_apart_and_nested_ones_warn_once() {
-    let log = tempfile::NamedTempFile::new().unwrap();
-    let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap());
-    let _guard = tracing::subscriber::set_default(subscriber.finish());
-    let warnings = || {
-        let text = std::fs::read_to_string(log.path()).unwrap();
-        text.matches("inside another").count()
-    };
+    Log::capture();
+    let warnings = || Log::text().matches("inside another").count();
     let shop = Sessions::new(MemoryStore::new());
     let staff = Sessions::new(MemoryStore::new());
 

@@ -1,6 +1,5 @@
 //! `end --all`: its order, what it spares, and what it says if it stops early.
 
-use std::fs::{self, File};
 use std::process::Stdio;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -15,6 +14,7 @@ use session_core::store::{Remember, SessionId, SessionStore as _};
 use session_core::{ErrorKind, SessionHandle, Sessions, SignIn, StoreError, Subject};
 use store_memory::MemoryStore;
 use test_intercept::{Intercept, Interceptor};
+use test_support::log::Log;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
 use crate::application::web_view;
@@ -201,12 +201,7 @@ async fn users_end_first_and_a_failure_says_what_to_do() {
 
 #[tokio::test]
 async fn only_a_complete_run_is_logged_as_done() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("log");
-    tracing_subscriber::fmt()
-        .with_max_level(tracing::Level::WARN)
-        .with_writer(File::create(&path).unwrap())
-        .init();
+    Log::capture_shared();
 
     let store = MemoryStore::new();
     let failing = Intercept::new(store.clone(), FailsAtVisitors);
@@ -232,9 +227,10 @@ async fn only_a_complete_run_is_logged_as_done() {
 
     // The other tests write to this log, too.
     let lines = |text| {
-        let log = fs::read_to_string(&path).unwrap();
+        let log = Log::text();
         let ours = log.lines().filter(|line| line.contains("carol"));
-        ours.filter(|line| line.contains(text)).count()
+        ours.filter(|line| line.contains("WARN") && line.contains(text))
+            .count()
     };
     let is_done = async || lines("staff ended everybody's sessions") == 1;
     test_servers::eventually("the completion is logged", is_done).await;

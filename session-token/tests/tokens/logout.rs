@@ -1,8 +1,7 @@
 //! Logout tokens of an identity provider (OpenID Connect Back-Channel Logout 1.0).
 
-use std::cell::RefCell;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use base64::Engine;
@@ -14,33 +13,13 @@ use session_token::{IdentityProvider, InvalidKey, InvalidToken};
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
 use test_servers::Provider;
+use test_support::log::{Level, Log};
 
 use crate::interop::{python, run};
 
 const ISSUER: &str = "https://login.example.com";
 const CLIENT: &str = "my-client-id";
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
-
-thread_local!(static LOG: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
-
-/// Gives each test, which has a thread of its own, the lines that it caused at `INFO` and above.
-struct Log;
-
-impl std::io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        LOG.with_borrow_mut(|log| log.write(bytes))
-    }
-
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
-}
-
-impl Log {
-    fn take() -> String {
-        String::from_utf8(LOG.take()).unwrap()
-    }
-}
 
 struct World {
     clock: ManualClock,
@@ -56,11 +35,7 @@ fn signed(provider: &Provider, header: &Value, claims: &Value) -> String {
 
 impl World {
     fn new() -> Self {
-        static LOGGING: Once = Once::new();
-        LOGGING.call_once(|| {
-            let subscriber = tracing_subscriber::fmt().with_writer(|| Log).finish();
-            tracing::subscriber::set_global_default(subscriber).unwrap();
-        });
+        Log::capture_at(Level::INFO);
         let clock = ManualClock::default();
         let memory = MemoryStore::builder().clock(clock.clone()).build();
         let store = Intercept::new(memory, Script::default());

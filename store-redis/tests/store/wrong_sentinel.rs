@@ -1,6 +1,5 @@
 //! Sentinels that disagree, and the healthy deployments that resemble them.
 
-use std::fs;
 use std::future::ready;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use session_core::store::{
 };
 use store_redis::RedisStore;
 use test_servers::{RedisSentinel, RedisServer, eventually, free_port, until};
+use test_support::log::Log;
 use test_support::relay::{self, Route};
 use test_support::sessions::{live, load_error, try_visitor, visitor};
 use test_support::time::{after_outage, in_time, skip};
@@ -150,15 +150,8 @@ async fn a_sentinel_answers_in_one_round_trip_after_the_login() {
 /// An ordinary Service in Kubernetes has one address for all sentinels.
 #[tokio::test]
 async fn a_url_that_reaches_one_of_several_sentinels_is_logged_once() {
-    let (file, log) = tempfile::NamedTempFile::new().unwrap().into_parts();
-    let subscriber = tracing_subscriber::fmt().with_writer(file);
-    let _guard = tracing::subscriber::set_default(subscriber.finish());
-    let warnings = || {
-        fs::read_to_string(&log)
-            .unwrap()
-            .matches("headless")
-            .count()
-    };
+    Log::capture();
+    let warnings = || Log::text().matches("headless").count();
 
     let master = RedisServer::start(&[]);
     let first = RedisSentinel::single(&master);

@@ -8,6 +8,7 @@ use session_core::store::SessionStore;
 use session_core::{Clock as _, SystemClock};
 use store_sqlite::SqliteStore;
 use test_servers::eventually;
+use test_support::log::Log;
 use test_support::sessions::{create, entry, letters, live, new_record, touch, visitor};
 use test_support::sqlite::File;
 use test_support::time::{TIME_LIMIT, skip};
@@ -200,13 +201,8 @@ async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
 #[tokio::test]
 async fn a_log_that_a_long_read_makes_grow_is_reported_once_and_shrinks_again() {
     let file = File::new();
-    let messages = file.path().with_extension("txt");
-    let writer = std::fs::File::create(&messages).unwrap();
-    tracing_subscriber::fmt().with_writer(writer).init();
-    let warnings = || {
-        let messages = std::fs::read_to_string(&messages).unwrap();
-        messages.matches("a read transaction").count()
-    };
+    Log::capture_shared();
+    let warnings = || Log::text().matches("a read transaction").count();
 
     let store = file.builder().open().await.unwrap();
     let log = file.path().with_extension("db-wal");

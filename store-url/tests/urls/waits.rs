@@ -1,26 +1,19 @@
 //! Stores that do not open at once: the log and the error say where they wait.
 
 use std::net::TcpListener;
-use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use session_core::store::{Applied, ErrorKind};
 use store_sqlite::SqliteStore;
 use store_url::AnyStore;
+use test_support::log::Log;
 use tokio::time::{self, timeout};
-use tracing_subscriber::fmt::MakeWriter as _;
 
 /// Counts the warnings about a wait for `address`. The first call begins the log.
 fn warnings(address: &str) -> usize {
-    static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
-    static BEGIN: Once = Once::new();
-    BEGIN.call_once(|| {
-        let writer = || LOG.make_writer();
-        tracing_subscriber::fmt().with_writer(writer).init();
-    });
-
-    let log = String::from_utf8(LOG.lock().unwrap().clone()).unwrap();
-    log.lines()
+    Log::capture_shared();
+    Log::text()
+        .lines()
         .filter(|line| line.contains("still waiting") && line.contains(address))
         .inspect(|line| assert!(!line.contains("hunter2"), "{line}"))
         .count()

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cookie::Cookie;
 use session_core::{Clock as _, ManualClock, Timestamp};
+use test_support::log::Log;
 
 use crate::program::{Call, Origin, Setup, Step, Visit};
 use crate::world::{self, Entries, HOST, HOUR, Head, Peer, Reply, START};
@@ -84,7 +85,7 @@ impl<'a, P: Peer> Browser<'a, P> {
             copy,
             kept_until: cookies().filter_map(|(_, end)| *end).max(),
             attributes: cookies().map(|(cookie, _)| attributes(cookie)).collect(),
-            log: world::take_log(),
+            log: Log::take(),
         }
     }
 

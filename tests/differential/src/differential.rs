@@ -62,7 +62,7 @@ fn assert_table(framework: Framework, occurred: &[Option<BTreeSet<&str>>]) {
 
 /// Returns the rows that have occurred, or prints a shrunk program for each kind of disagreement.
 fn search<P: Peer>() -> Option<BTreeSet<&'static str>> {
-    world::capture_log();
+    test_support::log::Log::capture();
     let system = actix_web::rt::System::new();
     let play = |program: &Program| system.block_on(Box::pin(compare::<P>(program)));
     let mut rows = BTreeMap::<_, u64>::new();

@@ -1,9 +1,7 @@
 //! What the applications of all peers share: requests, the peer's store, our settings, the log.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
-use std::io;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -143,34 +141,5 @@ pub(crate) fn old_cookie(setup: &Setup) -> PreviousCookie {
     match setup.has(Feature::OwnCookie) {
         true => PreviousCookie::new(NAME).with_path(PATH).with_domain(HOST),
         false => PreviousCookie::new("id"),
-    }
-}
-
-thread_local! {
-    static LOG: RefCell<Vec<u8>> = RefCell::default();
-}
-
-pub(crate) fn capture_log() {
-    static BEGIN: Once = Once::new();
-    BEGIN.call_once(|| {
-        let log = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
-        log.without_time().with_writer(|| Log).init();
-    });
-}
-
-/// Returns this thread's warnings since the last call.
-pub(crate) fn take_log() -> String {
-    String::from_utf8(LOG.take()).unwrap()
-}
-
-struct Log;
-
-impl io::Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        LOG.with_borrow_mut(|log| log.write(bytes))
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Fixtures for the tests of our stores.
+//! Fixtures for the tests of our libraries.
 //!
 //! Those that need a store's crate are behind a feature of that name, so that the tests of one
 //! store compile no other driver.
@@ -16,6 +16,7 @@
 pub mod authority;
 #[cfg(feature = "cluster")]
 pub mod cluster;
+pub mod log;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 #[cfg(feature = "postgres")]
@@ -26,5 +27,6 @@ pub mod relay;
 pub mod sessions;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
+#[cfg(feature = "servers")]
 pub mod time;
 pub mod user;

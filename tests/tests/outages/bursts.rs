@@ -11,9 +11,10 @@ use store_layers::{Encrypted, EncryptionKey};
 use store_mysql::MySqlStore;
 use store_postgres::PostgresStore;
 use test_servers::{MySqlServer, PostgresServer, RedisServer};
+use test_support::log::Log;
 use test_support::user::User;
 
-use crate::{MIXED, log, opened};
+use crate::{MIXED, opened};
 
 tests![
     on_redis_200_changes_all_succeed,
@@ -74,5 +75,5 @@ async fn burst(url: &str, port: u16, open: impl AsyncFn(String) -> SharedStore) 
         let value = session.get::<usize>(&format!("n{number}")).await;
         assert_eq!(value.unwrap(), Some(number));
     }
-    assert!(!log::text().contains("ERROR"), "{}", log::text());
+    assert!(!Log::text().contains("ERROR"), "{}", Log::text());
 }

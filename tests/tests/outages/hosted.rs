@@ -9,12 +9,13 @@ use session_core::{Clock as _, Sessions, SystemClock};
 use store_postgres::{PostgresStore, PostgresStoreBuilder};
 use store_redis::{RedisStore, RedisStoreBuilder};
 use test_servers::{Pooler, PostgresServer, RedisServer, eventually};
+use test_support::log::Log;
 use test_support::postgres::{Schema, USE_TABLES};
 use test_support::relay::rewrite;
 use test_support::user::User;
 use tokio::time::sleep;
 
-use crate::{GENEROUS, MIXED, log};
+use crate::{GENEROUS, MIXED};
 
 tests![
     redis_works_without_time_in_scripts_and_without_scripts_that_have_no_key,
@@ -109,17 +110,17 @@ async fn a_page_ends_behind_a_proxy_in_front_of_several_servers() {
 async fn upstash_gets_a_warning() {
     let server = RedisServer::start(&[]);
     redis(server.port()).connect().await.unwrap();
-    assert!(!log::text().contains("Upstash"));
+    assert!(!Log::text().contains("Upstash"));
     let port = rewrite(server.port(), "redis_git_dirty", "upstash_version").await;
     redis(port).connect().await.unwrap();
-    assert!(log::text().contains("Upstash"));
+    assert!(Log::text().contains("Upstash"));
 }
 
 /// Awaits the start of a store, and counts the warnings with this remedy that it has logged.
 async fn warnings<S>(remedy: &str, start: impl Future<Output = Result<S, StoreError>>) -> usize {
-    let before = log::text().matches(remedy).count();
+    let before = Log::text().matches(remedy).count();
     start.await.unwrap();
-    log::text().matches(remedy).count() - before
+    Log::text().matches(remedy).count() - before
 }
 
 async fn active_active_gets_a_warning() {

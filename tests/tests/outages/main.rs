@@ -33,7 +33,6 @@ mod context;
 mod environments;
 mod hosted;
 mod late_changes;
-mod log;
 mod logins;
 mod operations;
 mod quiet;
@@ -51,6 +50,7 @@ use std::time::Duration;
 
 use libtest_mimic::{Arguments, Trial};
 use session_core::store::{ErrorKind, SharedStore};
+use test_support::log::{Level, Log};
 
 /// The timeout of calls that must succeed, on a busy machine too.
 const GENEROUS: Duration = Duration::from_secs(30);
@@ -65,7 +65,6 @@ fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     // They wait for servers, not for this machine.
     arguments.test_threads.get_or_insert(8);
-    log::install();
     let trials = [
         switchovers::trials(),
         reasons::trials(),
@@ -91,7 +90,13 @@ fn trial<T: Future<Output = ()>>(
 ) -> Trial {
     let module = module.trim_start_matches("outages::");
     Trial::test(format!("{module}::{name}"), move || {
-        let runtime = log::runtime()?;
+        let log = Log::capture_at(Level::INFO);
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .on_thread_start(move || log.attach())
+            .enable_all()
+            .build()?;
+
         let ended = runtime.block_on(async { tokio::time::timeout(HUNG, test()).await });
         ended.map_err(|_| "it hangs".into())
     })

@@ -9,9 +9,10 @@ use session_core::{SessionError, SessionHandle, Sessions};
 use store_postgres::sqlx::{self, Connection as _, Executor as _};
 use test_servers::{PostgresServer, RedisSentinel, RedisServer, eventually};
 use test_soak::prepare;
+use test_support::log::Log;
 use test_support::user::User;
 
-use crate::{GENEROUS, SHORT, log, opened};
+use crate::{GENEROUS, SHORT, opened};
 
 tests![
     a_postgres_that_hangs_is_read_only_or_is_full,
@@ -42,7 +43,7 @@ impl Shop {
     /// Checks that the log names the `reason` why `request` fails.
     async fn logs(&self, reason: &str, request: impl AsyncFn(&Self) -> Result<(), SessionError>) {
         let errors = || -> Vec<String> {
-            let log = log::text();
+            let log = Log::text();
             let errors = log.lines().filter(|line| line.contains("ERROR"));
             errors.map(str::to_owned).collect()
         };
@@ -72,7 +73,7 @@ impl Shop {
         eventually("the outage is over", async || {
             let _ = User::sign_in(&self.sessions, "bob").await;
             let _ = self.visit().await;
-            let log = log::text();
+            let log = Log::text();
             log.rfind("the session store works again") > log.rfind("ERROR")
         })
         .await;
@@ -97,7 +98,7 @@ impl Shop {
 impl Drop for Shop {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("the application's log:\n{}", log::text());
+            eprintln!("the application's log:\n{}", Log::text());
         }
     }
 }
@@ -217,7 +218,7 @@ async fn a_redis_that_may_evict_sessions_or_whose_snapshots_fail() {
     command(&redis, "CLIENT KILL TYPE normal SKIPME yes");
     let risk = "maxmemory-policy is allkeys-lru";
     shop.health_is(true, risk).await;
-    assert!(log::text().contains(risk));
+    assert!(Log::text().contains(risk));
     eventually("it serves", async || shop.page().await.is_ok()).await;
 }
 
@@ -234,7 +235,7 @@ async fn a_failover_is_logged_with_both_addresses() {
         let to = format!("to=127.0.0.1:{}", servers.master().port());
         let words = ["WARN", "Redis has failed over", &from, &to];
         let has_all = |line: &str| words.iter().all(|word| line.contains(word));
-        log::text().lines().any(has_all)
+        Log::text().lines().any(has_all)
     })
     .await;
     eventually("it works", async || {

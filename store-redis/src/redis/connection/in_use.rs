@@ -81,15 +81,13 @@ impl InUse {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
+    use test_support::log::{Level, Log};
 
     use super::*;
 
     #[test]
     fn the_start_and_the_end_of_eviction_are_each_logged_once() {
-        let (file, log) = tempfile::NamedTempFile::new().unwrap().into_parts();
-        let subscriber = tracing_subscriber::fmt().with_writer(file);
-        let _guard = tracing::subscriber::set_default(subscriber.finish());
+        Log::capture_at(Level::INFO);
 
         let in_use = InUse::default();
         let [one, other] = [1, 2].map(|port| Address::new("here", port));
@@ -97,7 +95,7 @@ mod tests {
             let info = format!("maxmemory_policy:{policy}\r\n");
             in_use.check_eviction(server, &ServerInfo::new(&info))
         };
-        let lines = || fs::read_to_string(&log).unwrap().lines().count();
+        let lines = || Log::text().lines().count();
 
         assert_eq!((check_eviction(&one, "noeviction"), lines()), (None, 0));
 
