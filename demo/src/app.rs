@@ -75,6 +75,7 @@ impl App {
         let opened = stores::open_all(&config).await?.encrypted(&config)?;
         // The cache goes in front of the encryption, so that a hit needs no decryption.
         let opened = opened.behind_cache(&config)?;
+
         let faults = Faults::default();
         // Faults are injected in the outermost layer, where the cache cannot hide them.
         let store = if config.lab {
@@ -82,6 +83,7 @@ impl App {
         } else {
             opened.store
         };
+
         // This comes before the sessions are built: metrics that are registered without a recorder
         // are lost.
         recorder::install();
@@ -95,6 +97,7 @@ impl App {
             .observer(live.clone())
             .upkeep(Some(SWEEP_EVERY))
             .build();
+
         #[cfg(unix)]
         let _admin = match &config.admin_socket {
             Some(path) => Some(
@@ -104,6 +107,7 @@ impl App {
             ),
             None => None,
         };
+
         Ok(Self(Arc::new(Inner {
             #[cfg(unix)]
             _admin,
@@ -215,6 +219,7 @@ impl App {
         let Some(draining) = self.draining() else {
             return;
         };
+
         let mut was_empty = false;
         loop {
             match draining.left(MAX_COUNTED).await {
@@ -230,6 +235,7 @@ impl App {
                 Ok(None) => return,
                 Err(error) => tracing::warn!(%error, "cannot count the drained store's sessions"),
             }
+
             tokio::time::sleep(COUNT_EVERY).await;
         }
     }

@@ -82,12 +82,14 @@ async fn read_json(request: Request, limit: usize) -> Result<Vec<u8>, Problem> {
 }
 
 async fn read(mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
-    let (mut bytes, mut len) = (Vec::new(), 0_usize);
+    let mut bytes = Vec::new();
+    let mut len = 0_usize;
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|_| Problem::new(Kind::BadRequest, "the body is incomplete"))?;
         let Ok(data) = frame.into_data() else {
             continue;
         };
+
         len = len.saturating_add(data.len());
         if len <= limit {
             bytes.extend_from_slice(&data);
@@ -95,6 +97,7 @@ async fn read(mut body: Body, limit: usize) -> Result<Vec<u8>, Problem> {
             break;
         }
     }
+
     if len > limit {
         return Err(Problem::new(
             Kind::TooLarge,

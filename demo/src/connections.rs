@@ -53,7 +53,9 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
     let graceful = GracefulShutdown::new();
     let room = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     tokio::pin!(shutdown);
+
     loop {
+        // At the limit, new clients wait in the backlog of the listening socket.
         let next = async {
             let permit = Arc::clone(&room).acquire_owned().await;
             (permit, listener.accept().await)
@@ -62,6 +64,7 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
             next = next => next,
             () = &mut shutdown => break,
         };
+
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
@@ -72,14 +75,18 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
                 continue;
             }
         };
+
         // Sends small responses at once. If the option cannot be set, they are only slower.
         let _ = stream.set_nodelay(true);
-        let (app, watcher) = (app.clone(), graceful.watcher());
+        let app = app.clone();
+        let watcher = graceful.watcher();
         tokio::spawn(async move {
             connection(stream, peer, app, watcher).await;
             drop(permit);
         });
     }
+
+    // New clients are refused while the requests in flight finish.
     drop(listener);
     if timeout(GRACE_PERIOD, graceful.shutdown()).await.is_err() {
         tracing::warn!("stopping before all requests are finished: the grace period is over");
@@ -94,16 +101,22 @@ async fn connection(
 ) {
     let connection = Connection::default();
     let abort = Arc::clone(&connection.abort);
-    let (asked, taken) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let (ask, take) = (Arc::clone(&asked), Arc::clone(&taken));
+
+    let requested = Arc::new(Notify::new());
+    let on_request = Arc::clone(&requested);
     let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
-        ask.notify_one();
+        on_request.notify_one();
         let mut request: Request = request.map(Body::new);
         request.extensions_mut().insert(peer);
         request.extensions_mut().insert(connection.clone());
         app.clone().oneshot(request)
     });
-    let stream = InspectWriter::new(stream, move |_: &[u8]| take.notify_one());
+
+    // Writes count as use, so that a stream of events stays open without further requests.
+    let written = Arc::new(Notify::new());
+    let on_write = Arc::clone(&written);
+    let stream = InspectWriter::new(stream, move |_: &[u8]| on_write.notify_one());
+
     let mut builder = Builder::new(TokioExecutor::new());
     builder
         .http1()
@@ -112,19 +125,20 @@ async fn connection(
     let served = builder
         .serve_connection(TokioIo::new(stream), service)
         .into_owned();
+
     tokio::select! {
         // Errors here are caused by the client, which hung up or does not speak HTTP.
         _ = watcher.watch(served) => {}
         () = abort.notified() => {}
-        () = unused(&asked, &taken) => {}
+        () = unused(&requested, &written) => {}
     }
 }
 
 /// Resolves when the client makes no use of its connection: its first request did not arrive in
 /// time, or the server has sent nothing for too long.
-async fn unused(asked: &Notify, taken: &Notify) {
-    if timeout(HEAD_TIMEOUT, asked.notified()).await.is_ok() {
-        while timeout(IDLE_TIMEOUT, taken.notified()).await.is_ok() {}
+async fn unused(requested: &Notify, written: &Notify) {
+    if timeout(HEAD_TIMEOUT, requested.notified()).await.is_ok() {
+        while timeout(IDLE_TIMEOUT, written.notified()).await.is_ok() {}
     }
 }
 
@@ -169,7 +183,8 @@ mod tests {
     async fn a_slow_reader_gets_the_whole_response() {
         let (mut client, _served, _graceful) =
             connect_and_send(b"GET /large HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
-        let (mut taken, mut part) = (0, [0; 1 << 10]);
+        let mut taken = 0;
+        let mut part = [0; 1 << 10];
         while let count @ 1.. = client.read(&mut part).await.unwrap() {
             taken += count;
             sleep(Duration::from_secs(10)).await;

@@ -29,6 +29,7 @@ pub(crate) async fn as_page(request: Request, next: Next) -> Response {
     if for_programs || response.headers().get(header::CONTENT_TYPE) != Some(&PROBLEM_JSON) {
         return response;
     }
+
     let (mut parts, body) = response.into_parts();
     let Ok(bytes) = to_bytes(body, LONGEST).await else {
         return Problem::new(Kind::Internal, "cannot show the error page").into_response();
@@ -36,6 +37,7 @@ pub(crate) async fn as_page(request: Request, next: Next) -> Response {
     let Ok(shown) = serde_json::from_slice::<Shown>(&bytes) else {
         return Response::from_parts(parts, Body::from(bytes));
     };
+
     let page = pages::error(parts.status, &shown.title, &shown.detail);
     parts.headers.remove(header::CONTENT_LENGTH);
     parts.headers.insert(

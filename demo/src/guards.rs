@@ -50,6 +50,7 @@ pub(crate) async fn security_headers(request: Request, next: Next) -> Response {
             HeaderValue::from_static("same-origin"),
         ),
     ];
+
     let mut response = next.run(request).await;
     for (name, value) in HEADERS {
         response.headers_mut().entry(name).or_insert(value);

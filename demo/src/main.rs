@@ -57,7 +57,7 @@ fn arguments() -> impl Iterator<Item = OsString> {
     let is_separator = |(index, argument): &(usize, OsString)| *index == 2 && argument == "--";
     let arguments = env::args_os().enumerate();
     arguments
-        .filter(move |it| !is_separator(it))
+        .filter(move |numbered| !is_separator(numbered))
         .map(|(_, argument)| argument)
 }
 
@@ -80,6 +80,7 @@ async fn run(command_line: CommandLine) -> Result<(), Box<dyn Error + Send + Syn
                 .with_target("sessions", session_level),
         )
         .init();
+
     match command {
         // Boxed, because the future is large.
         None => Box::pin(serve(config)).await,
@@ -99,12 +100,14 @@ async fn serve(config: Config) -> Result<(), Box<dyn Error + Send + Sync>> {
             config.listen
         )
     })?;
+
     let store = config.sqlite_url().map(|url| format!(" — store {url}"));
     let mut stop = Box::pin(shutdown_signal()?);
     let app = tokio::select! {
         app = App::open(config) => app?,
         () = &mut stop => return Ok(()),
     };
+
     // The URL is printed only once the store is open and the server is ready: scripts wait for this
     // line, and read the port from it, because port 0 picks any free port.
     writeln!(

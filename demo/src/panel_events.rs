@@ -128,6 +128,7 @@ impl Listener {
                 _ = self.stopping.wait_for(|stopping| *stopping) => Notification::Stop,
             }
         };
+
         tokio::select! {
             // Checked first: data written after the cookie was replaced must not reach the holder
             // of the old cookie.
@@ -206,6 +207,7 @@ impl Listener {
                 _ => None,
             };
         }
+
         let subject = event.subject.as_ref()?.as_str();
         if self.shown.subject() != Some(subject) {
             return None;

@@ -142,6 +142,7 @@ impl IntoResponse for Problem {
                 let json = serde_json::to_string(&document).unwrap_or_default();
                 let mut response =
                     (status, [(header::CONTENT_TYPE, PROBLEM_JSON)], json).into_response();
+
                 let headers = response.headers_mut();
                 if status == StatusCode::UNAUTHORIZED {
                     // A 401 must name a scheme (RFC 9110, 15.5.2). Browsers ignore this one.

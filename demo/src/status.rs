@@ -63,12 +63,12 @@ pub(crate) async fn count(request: Request, next: Next) -> Response {
 /// Turns Prometheus' older format into OpenMetrics: the family of a count is named without its
 /// ending, and there is an end.
 fn open_metrics(text: &str) -> String {
-    let lines =
-        text.lines()
-            .filter(|line| !line.is_empty())
-            .map(|line| match line.starts_with('#') {
-                true => line.replacen("_total ", " ", 1) + "\n",
-                false => format!("{line}\n"),
-            });
+    let lines = text.lines().filter(|line| !line.is_empty()).map(|line| {
+        if line.starts_with('#') {
+            line.replacen("_total ", " ", 1) + "\n"
+        } else {
+            format!("{line}\n")
+        }
+    });
     lines.chain(["# EOF\n".to_owned()]).collect()
 }

@@ -41,6 +41,7 @@ impl Opened {
         let Some(key) = &config.encryption_key else {
             return Ok(self);
         };
+
         let parse = |flag, key| EncryptionKey::parse(key).map_err(|why| format!("{flag}: {why}"));
         let store = Encrypted::builder(self.store, parse("--encryption-key", key)?);
         let mut store = match config.plaintext {
@@ -48,12 +49,14 @@ impl Opened {
             Plaintext::Read => store.read_plain(),
             Plaintext::Refuse => store,
         };
+
         if let Some(other) = &config.encryption_accept {
             store = store.accept(parse("--encryption-accept", other)?);
         }
         if !config.visible_users {
             store = store.hide_users();
         }
+
         Ok(Self {
             store: Arc::new(store.build()),
             ..self
@@ -90,6 +93,7 @@ pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
     } else {
         open(&config.store, name).await?
     };
+
     let other = match config.drain_from.as_ref().or(config.drain_to.as_ref()) {
         Some(url) => open(url, name).await?,
         None => return Ok(opened),
@@ -99,6 +103,7 @@ pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
             "cannot move between two clusters: this program can be a node of only one".to_owned(),
         );
     }
+
     let (new, old) = if config.drain_from.is_some() {
         (opened, other)
     } else {
@@ -108,6 +113,7 @@ pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
     if config.drain_from.is_some() {
         draining.switch();
     }
+
     Ok(Opened {
         draining: Some(draining.clone()),
         node: new.node.or(old.node),

@@ -96,7 +96,8 @@ pub(crate) async fn increment(
     path: Name,
     Json(Increment { by, hold_ms }): Json<Increment>,
 ) -> Result<axum::Json<Counted>, Problem> {
-    let (name, hold) = (name(path)?, wait(hold_ms)?);
+    let name = name(path)?;
+    let hold = wait(hold_ms)?;
     let add = move |value: Option<i64>| async move {
         tokio::time::sleep(hold).await;
         value.unwrap_or(0).saturating_add(by)

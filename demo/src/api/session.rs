@@ -37,6 +37,7 @@ impl SessionView {
         let subject = session.subject().await?;
         let record = session.record().await?;
         let record = record.as_ref();
+
         let mut entries = BTreeMap::new();
         for name in session.names().await? {
             // Entries are always valid JSON: they were checked when they were written.
@@ -46,6 +47,7 @@ impl SessionView {
                 entries.insert(name, value);
             }
         }
+
         Ok(Self {
             id: session.id().await?,
             is_new: session.is_new().await?,

@@ -53,11 +53,13 @@ impl Certificates {
         if !is_empty(&dir).map_err(cannot)? {
             return self.found(&dir);
         }
+
         let parent = dir
             .parent()
             .filter(|parent| !parent.as_os_str().is_empty())
             .unwrap_or(Path::new("."));
         fs::create_dir_all(parent).map_err(cannot)?;
+
         // The directory gets its final name only when it is complete, so that other processes see
         // all files or none.
         let new = private_dir(parent).map_err(cannot)?;
@@ -249,7 +251,7 @@ mod tests {
             };
             let all: Vec<_> = (0..8).map(|_| scope.spawn(make)).collect();
             all.into_iter()
-                .map(|it| it.join().unwrap())
+                .map(|thread| thread.join().unwrap())
                 .collect::<BTreeSet<_>>()
         });
         assert_eq!(made.len(), 1);

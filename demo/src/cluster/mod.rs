@@ -55,14 +55,17 @@ pub(crate) fn completed(text: &str, name: Option<&str>) -> Result<String, String
     else {
         return Ok(text.to_owned());
     };
+
     if let Some(name) = name.filter(|_| option(&url, "node").is_none()) {
         url.query_pairs_mut().append_pair("node", name);
     }
+
     if option(&url, "plaintext").is_none() && !url.username().is_empty() {
         let dir = option(&url, "certs");
         let certificates =
             Certificates::new(url.username().to_owned(), dir.as_ref().map(Into::into));
         if dir.is_none() {
+            // All nodes need the same authority, and only local ones would find a new one.
             if is_loopback(&url) {
                 tracing::info!("{}", certificates.make()?);
             }
@@ -71,6 +74,7 @@ pub(crate) fn completed(text: &str, name: Option<&str>) -> Result<String, String
         }
         certificates.check()?;
     }
+
     Ok(url.into())
 }
 

@@ -41,7 +41,8 @@ pub(super) struct Farm {
 
 impl Farm {
     pub(super) fn new(storage: Storage) -> Self {
-        let (http, statuses) = (Http::new(), Arc::<Statuses>::default());
+        let http = Http::new();
+        let statuses = Arc::<Statuses>::default();
         let balancer = Arc::new(Balancer::new(http.clone(), Arc::clone(&statuses)));
         Self {
             visitors: Visitors::new(Arc::clone(&balancer)),

@@ -66,6 +66,7 @@ impl Http {
             .body(Full::new(request.body().clone()))
             .map_err(|_| SendError::Refused)?;
         *sent.headers_mut() = end_to_end(request.headers());
+
         let response = async {
             let response = self.0.request(sent).await.map_err(|error| {
                 if error.is_connect() {
@@ -74,6 +75,7 @@ impl Http {
                     SendError::Broken
                 }
             })?;
+
             let (mut parts, body) = response.into_parts();
             let body = Limited::new(body, MAX_BODY).collect().await;
             parts.headers = end_to_end(&parts.headers);
@@ -82,6 +84,7 @@ impl Http {
                 Err(_) => Err(SendError::Broken),
             }
         };
+
         timeout(TIMEOUT, response)
             .await
             .unwrap_or(Err(SendError::Broken))

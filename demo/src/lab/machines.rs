@@ -230,6 +230,7 @@ impl Process {
     ) -> Result<Self, String> {
         let cannot =
             |error: &dyn std::error::Error| format!("Server {name} does not start: {error}");
+
         let program = env::current_exe().map_err(|error| cannot(&error))?;
         let mut command = Command::new(program);
         command
@@ -238,12 +239,15 @@ impl Process {
             .stdout(Stdio::piped())
             .kill_on_drop(true);
         let mut child = spawn(command)?;
+
+        // The input stays open after the settings, because its end stops the server.
         let mut line = serde_json::to_string(settings).map_err(|error| cannot(&error))?;
         line.push('\n');
         if let Some(input) = &mut child.stdin {
             let written = input.write_all(line.as_bytes()).await;
             written.map_err(|error| cannot(&error))?;
         }
+
         statuses.with(name, |server| server.status = Status::Starting);
         let output = child.stdout.take();
         let reader = tokio::spawn(async move {

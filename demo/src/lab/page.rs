@@ -72,6 +72,7 @@ pub(super) fn routes(farm: &Arc<Farm>, address: SocketAddr) -> Router {
         .route("/measure", post(measure_all))
         .route("/measure/{failure}", post(measure_one))
         .with_state(Arc::clone(farm));
+
     assets::routes(&ASSETS)
         .route("/", get(|| PAGE.serve()))
         .route("/manual/{*page}", get(manual::page))

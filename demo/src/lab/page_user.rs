@@ -77,9 +77,11 @@ impl PageUser {
 
         jar.receive(response.headers());
         known.jars.insert(place, jar);
+
         let Some(strategy) = place else { return };
         let presence = known.ways.get_mut(strategy);
         presence.server = server;
+
         match path {
             "/api/session" | "/api/sign-in" => {
                 presence.user = match Identity::of(response) {

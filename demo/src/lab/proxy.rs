@@ -60,6 +60,7 @@ async fn proxy(
         *refused.status_mut() = StatusCode::PAYLOAD_TOO_LARGE;
         return refused;
     };
+
     let own = of_the_lab(Jar::sent(&parts.headers), place);
     let (jar, is_own) = match parts.headers.remove(AS).as_ref().map(HeaderValue::as_bytes) {
         Some(b"thief") => (farm.you.stolen(place), false),
@@ -68,12 +69,14 @@ async fn proxy(
         // A token says nothing about the browser's cookies.
         None => (own, !parts.headers.contains_key(AUTHORIZATION)),
     };
+
     // The server sees the cookies of the client that the page simulates, and no others.
     parts.headers.remove(COOKIE);
     parts
         .headers
         .extend(jar.header().map(|header| (COOKIE, header)));
     let request = Request::from_parts(parts, body);
+
     let ((server, mut response), took) = timed(async {
         match place {
             Some(strategy) => {
@@ -86,6 +89,7 @@ async fn proxy(
     .await;
     let set = Jar::set(response.headers());
     let set_in_full = session_cookie(response.headers()).unwrap_or_default();
+
     // What a thief gets must not end up in the visitor's browser.
     if is_own {
         let path = request.uri().path();
@@ -94,6 +98,7 @@ async fn proxy(
     } else {
         response.headers_mut().remove(SET_COOKIE);
     }
+
     let headers = response.headers_mut();
     show(headers, SERVER, server.unwrap_or_default());
     show(headers, MICROS, &took.as_micros().to_string());

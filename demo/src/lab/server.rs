@@ -87,6 +87,7 @@ pub async fn run_lab_server() -> Result<(), Box<dyn Error + Send + Sync>> {
     let mut line = String::new();
     io::stdin().lock().read_line(&mut line)?;
     let settings: Settings = serde_json::from_str(&line)?;
+
     let (stop, stopping) = watch::channel(false);
     // A thread of its own: tokio would wait for its read before the process can end.
     std::thread::spawn(move || {
@@ -94,6 +95,7 @@ pub async fn run_lab_server() -> Result<(), Box<dyn Error + Send + Sync>> {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         stop.send_replace(true);
     });
+
     let mut stopped = stopping.clone();
     let served =
         try_join_all(Strategy::ALL.map(|strategy| serve(strategy, &settings, stopping.clone())));
@@ -144,6 +146,7 @@ async fn serve(
         node: app.cluster().map(|node| node.store.address()),
     };
     writeln!(io::stdout(), "{}", serde_json::to_string(&serving)?)?;
+
     let stop = async move {
         // An error means that the input has ended, too.
         let _ = stopping.wait_for(|stop| *stop).await;

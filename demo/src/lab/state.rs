@@ -130,6 +130,7 @@ impl Farm {
             let up = self.statuses.up(strategy).into_iter();
             up.map(move |(name, address)| (strategy, name, address))
         });
+
         join_all(asked.map(async |(strategy, name, address)| {
             let response = self.http.get(address, "/api/lab/kept").await;
             let kept = response.and_then(|body| serde_json::from_slice(&body).ok());
@@ -143,6 +144,7 @@ impl Farm {
             });
         }))
         .await;
+
         self.statuses.forget_lost();
     }
 
@@ -177,12 +179,13 @@ impl Farm {
                     .find_map(|strategy| self.you.presence(strategy).user),
                 record_bytes: cluster
                     .filter(|session| session.is_yours())
-                    .map(|it| it.bytes)
+                    .map(|session| session.bytes)
                     .next(),
             },
             ways: ByStrategy::of(state_of),
             isolated: state_of(Strategy::Isolated),
         };
+
         // A snapshot holds only names and numbers, which can always be encoded.
         serde_json::to_string(&snapshot).unwrap_or_default().into()
     }
@@ -213,8 +216,10 @@ impl Farm {
             .iter()
             .map(|(name, server)| (*name, server.lost.get(strategy)))
             .filter(|(_, sessions)| !sessions.is_empty());
-        let (metrics, you) = (self.balancer.metrics(strategy), self.you.presence(strategy));
+        let metrics = self.balancer.metrics(strategy);
+        let you = self.you.presence(strategy);
         let visitors = self.visitors.signed_in(strategy);
+
         StrategyState {
             visitors,
             signed_in: visitors + u32::from(you.user.is_some()),

@@ -20,7 +20,8 @@ struct SignIn {
 
 /// Answers like the API of the demo, but everything that it knows is in the client's cookies.
 pub(super) fn respond(request: &Request<Bytes>) -> Response<Bytes> {
-    let (mut jar, body) = (Jar::sent(request.headers()), request.body());
+    let mut jar = Jar::sent(request.headers());
+    let body = request.body();
     let cookies = match (request.method(), request.uri().path()) {
         (&Method::GET, "/api/session") => vec![],
         (&Method::POST, "/api/sign-in") => match serde_json::from_slice(body) {
@@ -34,6 +35,7 @@ pub(super) fn respond(request: &Request<Bytes>) -> Response<Bytes> {
         (&Method::POST, "/api/sign-out") => vec![("user", String::new()), ("note", String::new())],
         _ => return status(StatusCode::NOT_FOUND),
     };
+
     let mut response = status(StatusCode::OK);
     for (name, value) in cookies {
         let is_removed = if value.is_empty() { "; Max-Age=0" } else { "" };
@@ -42,8 +44,10 @@ pub(super) fn respond(request: &Request<Bytes>) -> Response<Bytes> {
             Err(_) => return status(StatusCode::BAD_REQUEST),
         };
     }
+
     jar.receive(response.headers());
-    let (user, note) = (jar.0.get("user"), jar.0.get("note"));
+    let user = jar.0.get("user");
+    let note = jar.0.get("note");
     let entries = note.map(|note| json!({ "note": note }));
     let session = json!({ "subject": user, "entries": entries.unwrap_or_else(|| json!({})) });
     *response.body_mut() = session.to_string().into();

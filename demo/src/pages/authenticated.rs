@@ -25,6 +25,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Authenticated {
         if !matches!(refused.error(), Some(SessionError::NotSignedIn)) {
             return Err(refused.into_response());
         }
+
         let session = Session::from_request_parts(parts, state)
             .await
             .map_err(IntoResponse::into_response)?;
@@ -32,6 +33,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Authenticated {
             Ok(Verdict::Unknown) => Notice::SessionEnded,
             _ => Notice::SignInFirst,
         };
+
         let next = match parts.uri.path() {
             "/check-out" | "/confirm" | "/support/act" => Next::Shop,
             _ => Next::Devices,

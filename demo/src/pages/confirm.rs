@@ -35,21 +35,27 @@ pub(crate) async fn confirm(
     Form(form): Form<Confirmation>,
 ) -> Result<Response, Problem> {
     // The second request of a double click is not signed in, but still has a user to confirm.
-    let (user, is_impersonating) = match (session.user_to_confirm::<User>().await, authenticated) {
-        (Err(_), Err(refusal)) => return Ok(refusal),
-        (user, signed_in) => (
-            user?,
-            signed_in.is_ok_and(|user| user.0.in_person().is_err()),
-        ),
+    let user = match session.user_to_confirm::<User>().await {
+        Ok(user) => user,
+        Err(error) => {
+            return match authenticated {
+                Ok(_) => Err(error.into()),
+                Err(refusal) => Ok(refusal),
+            };
+        }
     };
+
+    let is_impersonating = authenticated.is_ok_and(|user| user.0.in_person().is_err());
     if is_impersonating {
         return Ok(to(form.next.path(), Notice::InPersonOnly).into_response());
     }
+
     let Some(user) = users::verify(&user.name, &form.password) else {
         let page = page(&app, &session, form.next, true).await?;
         return Ok((StatusCode::UNAUTHORIZED, page).into_response());
     };
     session.confirm(user, "pwd").await?;
+
     let redirect = match form.next {
         // The order is placed by this POST. A redirect could only lead to a GET, which other sites
         // can trigger.
@@ -73,6 +79,7 @@ pub(super) async fn page(
 ) -> Result<Markup, Problem> {
     let visitor = Visitor::of(session).await?;
     let cart = session.get(CART).await?.unwrap_or_default();
+
     let body = html! {
         section.card {
             h1 { "Confirm your password" }

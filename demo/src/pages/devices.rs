@@ -38,6 +38,7 @@ fn body(devices: &[Device], now: Timestamp) -> Markup {
                 @for device in devices { (item(device, now)) }
             }
         }
+
         section.card aria-labelledby="more-title" {
             h2 #more-title { "Several devices" }
             div.row {
@@ -55,6 +56,7 @@ fn body(devices: &[Device], now: Timestamp) -> Markup {
 fn item(device: &Device, now: Timestamp) -> Markup {
     let label = |name| device.labels.get(name);
     let browser = label("browser").map_or("An unknown device", String::as_str);
+
     html! {
         li {
             div {
@@ -73,6 +75,7 @@ fn item(device: &Device, now: Timestamp) -> Markup {
                 }
                 p.hint { code { (device.id) } }
             }
+
             form method="post" action={ "/devices/" (device.id) "/sign-out" } {
                 button.quiet type="submit" aria-label={ "Sign out " (browser) ", " (device.id) } {
                     "Sign out"

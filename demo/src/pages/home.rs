@@ -31,9 +31,11 @@ pub(crate) async fn home(
             Err(error) => return Err(error.into()),
         }
     }
+
     let visits = session.get(VISITS).await?.unwrap_or(0);
     let cart = session.get(CART).await?.unwrap_or_default();
     let visitor = Visitor::of(&session).await?;
+
     let body = html! {
         section.card {
             p.eyebrow { "A shop for trying out sessions" }
@@ -50,6 +52,7 @@ pub(crate) async fn home(
             (cart_table(&cart))
         }
     };
+
     let notice = query.ok().and_then(|query| query.notice());
     Ok(render(&app, &visitor, "Shop", notice, &body))
 }
@@ -131,6 +134,7 @@ fn cart_table(cart: &Cart) -> Markup {
                     }
                 }
             }
+
             form method="post" action="/check-out" {
                 button type="submit" { "Check out" }
             }

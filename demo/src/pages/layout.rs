@@ -75,6 +75,7 @@ fn document(title: &str, csrf_token: Option<&str>, body: &Markup) -> Markup {
                 link rel="stylesheet" href="/assets/style.css";
                 script src="/assets/live.js" defer {}
             }
+
             body {
                 a.skip href="#content" { "Skip to the content" }
                 (body)
@@ -103,6 +104,7 @@ fn header(visitor: Option<&Visitor>) -> Markup {
                 a href="/tokens" { "Tokens" }
                 a href="/provider" { "Provider" }
             }
+
             @if let Some(visitor) = visitor {
                 div.account {
                     @if let Some(name) = visitor.subject() {

@@ -46,6 +46,7 @@ pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
                 dl { dt { "Session" } dd { "none: nothing is stored, and there is no cookie" } }
             }
         }
+
         h3 { "This server" }
         dl {
             dt { "Name" }
@@ -93,6 +94,7 @@ fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
             }
         }
         (entries(record))
+
         h3 { "Times" }
         dl {
             dt { "Expires" }
@@ -108,6 +110,7 @@ fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
             dt { "Created" }
             dd { (time(record.created_at(), &ago(record.created_at(), now))) }
         }
+
         h3 { "Credentials" }
         dl {
             dt { "Id" }
@@ -125,7 +128,8 @@ fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
 /// Renders the number and states of the session's secrets, but never a secret or its hash.
 fn secrets(record: &Record) -> Markup {
     let count = |state| record.slots().filter(|slot| slot.state == state).count();
-    let (unseen, former) = (count(SecretState::Unpresented), count(SecretState::Former));
+    let unseen = count(SecretState::Unpresented);
+    let former = count(SecretState::Former);
     html! {
         (if record.was_presented() { "in use" } else { "not used yet" })
         @if record.was_presented() && unseen > 0 { ", " (unseen) " newer not used yet" }

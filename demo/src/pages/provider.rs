@@ -51,6 +51,7 @@ pub(crate) async fn submit(
 ) -> Result<Markup, Problem> {
     let [alice, ..] = &USERS;
     let mut answer = None;
+
     match known.action {
         Action::SignIn => {
             known = ProviderForm {
@@ -72,6 +73,7 @@ pub(crate) async fn submit(
         Action::Repeat => answer = Some(send_logout_token(&app, &known.token).await),
         Action::Nothing => {}
     }
+
     page(&app, &session, &known, answer).await
 }
 
@@ -97,6 +99,7 @@ async fn page(
     answer: Option<Markup>,
 ) -> Result<Markup, Problem> {
     let visitor = Visitor::of(session).await?;
+
     let body = html! {
         section.card {
             h1 { "Identity provider" }
@@ -116,6 +119,7 @@ async fn page(
         }
         @if let Some(answer) = answer { (answer) }
     };
+
     Ok(render(app, &visitor, "Identity provider", None, &body))
 }
 

@@ -43,6 +43,7 @@ pub(crate) async fn form(
 /// Renders the sign-in form, with an error message after a failed attempt.
 fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Markup {
     let user = failed.map(|form| form.user.as_str()).or(visitor.subject());
+
     html! {
         section.card {
             h1 { "Sign in" }
@@ -69,6 +70,7 @@ fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Mark
                 div { button type="submit" { "Sign in" } }
             }
         }
+
         section.card {
             h2 { "Who can sign in" }
             table.users {

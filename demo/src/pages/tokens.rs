@@ -156,6 +156,7 @@ async fn reuse(app: &App, phone: &mut Phone) -> Markup {
         ),
         _ => None,
     };
+
     html! {
         @if let Some(explanation) = explanation { p.notice #reuse role="status" { (explanation) } }
         (exchange_card(REFRESH, answer.status, &answer.body))
@@ -181,6 +182,7 @@ async fn page(
     answer: Option<Markup>,
 ) -> Result<Markup, Problem> {
     let visitor = Visitor::of(session).await?;
+
     let body = html! {
         section.card {
             h1 { "Tokens" }
@@ -201,12 +203,14 @@ async fn page(
                 }
             }
         }
+
         @if let Some(answer) = answer { (answer) }
         @if !phone.refresh_token.is_empty() {
             (access_token(&phone.access_token, app.sessions().now()))
             (refresh_token(&phone.refresh_token))
         }
     };
+
     Ok(render(app, &visitor, "Tokens", None, &body))
 }
 
@@ -242,11 +246,14 @@ fn access_token(token: &str, now: Timestamp) -> Markup {
             .and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
         String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
     };
-    let (header, claims) = (text(0), text(1));
+    let header = text(0);
+    let claims = text(1);
+
     let expires_at = serde_json::from_str::<Value>(&claims)
         .ok()
         .and_then(|claims| claims.get("exp")?.as_u64())
         .map(|seconds| Timestamp::from_millis(seconds.saturating_mul(1000)));
+
     html! {
         section.card aria-labelledby="access-title" {
             h2 #access-title { "Access token" }
