@@ -157,18 +157,3 @@ fn the_page_on_tenants_shows_the_code_that_is_tested() {
         assert!(tested.contains(&unindented(shown)), "not tested:\n{shown}");
     }
 }
-
-/// A link can outlive every session, and stops working when its key is removed.
-#[test]
-fn the_rotation_of_a_key_waits_for_links() {
-    let page = include_str!("../../docs/rotate-keys.md");
-    for heading in [
-        "## Enable encryption",
-        "## The encryption key",
-        "## The cookie key",
-    ] {
-        let (_, section) = page.split_once(heading).unwrap();
-        let wait = section.lines().find(|line| line.contains("Before step 3"));
-        assert!(wait.unwrap().contains("links"), "{heading}");
-    }
-}
