@@ -116,22 +116,41 @@ async fn a_sign_out_ends_the_session_whatever_became_of_the_one_before_it() {
     assert_eq!(alive, Vec::<String>::new());
 }
 
-/// A sign-in that fails in the end has ended a session in use by eviction.
+/// The store evicts in the step that creates the session, so a refused step evicts nobody.
 #[tokio::test]
-async fn a_sign_in_that_fails_signs_out_no_other_device() {
-    let world = World::with(|it| it.limit(at_most(1, LimitPolicy::EndOldest)));
+async fn a_sign_in_that_the_store_refuses_signs_out_no_other_device() {
+    let world = World::with(|builder| builder.limit(at_most(1, LimitPolicy::EndOldest)));
+    let mut phone = world.signed_in("alice").await;
+    let mut jar = world.visitor_with("cart", 1).await;
+    let session = world.request(&jar);
+    let sign_in = world.sign_in_as("alice").await;
+
+    world.store.fail(Verb::SignIn, Fault::Refused);
+    assert_fails!(session.sign_in(sign_in).await, Store(_));
+    world.answer(&session, &mut jar).await;
+
+    assert_eq!(world.who(&mut phone).await.as_deref(), Some("alice"));
+    assert_eq!(world.who(&mut jar).await, None);
+    assert_eq!(world.read(&mut jar, "cart").await, Some(1));
+}
+
+/// Giving up after the eviction would leave the user signed in nowhere.
+#[tokio::test]
+async fn a_sign_in_that_has_evicted_a_device_succeeds_although_one_load_fails() {
+    let world = World::with(|builder| builder.limit(at_most(1, LimitPolicy::EndOldest)));
     let mut phone = world.signed_in("alice").await;
     let mut jar = world.visitor_with("cart", 1).await;
     let session = world.request(&jar);
     session.id().await.unwrap();
     let sign_in = world.sign_in_as("alice").await;
+
     world.store.fail(Verb::Load, Fault::Refused);
     world.store.fail(Verb::Apply, Fault::Refused);
-    let signed_in = session.sign_in(sign_in).await;
+    session.sign_in(sign_in).await.unwrap();
     world.answer(&session, &mut jar).await;
-    let phone = world.who(&mut phone).await;
-    let here = world.who(&mut jar).await;
-    assert!(phone.is_some() || here.is_some(), "{signed_in:?}");
+
+    assert_eq!(world.who(&mut phone).await, None);
+    assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
 }
 
 /// A cart must not be lost because the store did not respond once.
