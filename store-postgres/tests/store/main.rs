@@ -4,6 +4,7 @@
 
 mod batching;
 mod cleanup;
+mod compat;
 mod connections;
 mod damage;
 mod feed;

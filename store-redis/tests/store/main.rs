@@ -4,6 +4,7 @@
 
 mod batching;
 mod clocks;
+mod compat;
 mod deployments;
 mod eviction;
 mod expiry;
