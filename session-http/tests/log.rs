@@ -3,6 +3,8 @@
 
 #![cfg(test)]
 
+use std::sync::Arc;
+
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, request};
 use session_core::{SessionHandle, Sessions, SignIn, TokenFormat};
 use session_http::{CookieOptions, RequestHead, SameOrigin, Site, Transport};
