@@ -11,7 +11,7 @@ use crate::group::{Filter, Group};
 use crate::growth::{self, GROWTH, GrowthRow};
 use crate::http::overload::{self, OVERLOAD};
 use crate::http::waiters::{self, WAITERS};
-use crate::http::{self, HttpLength, Site, SiteRow};
+use crate::http::{self, HTTP, HttpLength, Site, SiteRow};
 use crate::stores::{self, Length, Row};
 use crate::table;
 use crate::tokens::{TokenRow, TokenSubject, measure_tokens};
@@ -57,6 +57,9 @@ struct Options {
     /// The number of workers of each site on actix-web
     #[arg(long, default_value = "2")]
     workers: NonZeroUsize,
+    /// The size of each session's data, for http/network and http/distance
+    #[arg(long, default_value_t = 200)]
+    bytes: usize,
     /// The folder for the tables (Markdown), the charts (SVG) and the results (JSON)
     #[arg(long)]
     results: Option<PathBuf>,
@@ -168,6 +171,7 @@ impl Bench {
             &filter,
             http_length,
             options.workers.get(),
+            options.bytes,
             options.seed,
         )
         .await;
@@ -229,7 +233,7 @@ impl Results {
     fn tables(&self) -> String {
         [
             table::stores(&self.stores),
-            http::tables(&self.http),
+            http::tables(HTTP, &self.http),
             self.at_a_distance.clone(),
             table::clusters(&self.clusters),
             table::bytes(&self.bytes),

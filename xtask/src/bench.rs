@@ -35,6 +35,9 @@ pub(crate) struct Options {
     /// The number of workers of each site on actix-web; two without it
     #[arg(long)]
     workers: Option<u64>,
+    /// The size of each session's data, for http/network and http/distance; 200 without it
+    #[arg(long)]
+    bytes: Option<u64>,
 }
 
 /// Runs it, prints the tables, and keeps them in `target/bench`.
@@ -65,6 +68,7 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         ("--seed", options.seed),
         ("--sessions", options.sessions),
         ("--workers", options.workers),
+        ("--bytes", options.bytes),
     ] {
         if let Some(number) = number {
             command.arg(flag).arg(number.to_string());

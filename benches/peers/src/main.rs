@@ -5,46 +5,56 @@
 mod actix;
 mod axum_session;
 mod jwt;
+mod pools;
 mod reconcile;
 mod sqlx_sqlite;
 mod tower;
 
-use benches::Bench;
+use benches::{Bench, Contender};
+
+use crate::pools::Settings;
 
 fn main() {
     let mut bench = Bench::new();
     for group in &mut bench.groups {
-        match group.name {
-            "memory" => group
-                .contenders
-                .extend([tower::newest::memory(), tower::for_stores::moka()]),
-            "redis" => group.contenders.extend([
-                tower::for_stores::redis(),
-                actix::redis(),
-                axum_session::redis(),
-            ]),
-            "valkey" => group
-                .contenders
-                .extend([tower::for_stores::redis(), actix::redis()]),
-            "postgres" => group.contenders.push(tower::for_stores::postgres()),
-            "mysql" => group.contenders.push(tower::for_stores::mysql()),
-            "sqlite" => group
-                .contenders
-                .extend([sqlx_sqlite::floor(false), tower::for_stores::sqlite(false)]),
-            "sqlite full" => group
-                .contenders
-                .extend([sqlx_sqlite::floor(true), tower::for_stores::sqlite(true)]),
-            _ => {}
-        }
+        group.contenders.extend(contenders(group.name));
     }
+
     bench.sites.push(tower::newest::memory_site());
-    bench.sites.extend(tower::for_stores::sites());
+    bench.sites.push(tower::for_stores::moka_site());
+    for settings in Settings::ALL {
+        bench.sites.extend(tower::for_stores::sites(settings));
+    }
     bench.sites.extend(axum_session::sites());
     bench.sites.extend(actix::sites());
+
     bench.weights.push(tower::newest::memory_weight());
     bench.weights.push(tower::for_stores::moka_weight());
     bench.weights.push(reconcile::weight());
     bench.clusters.push(reconcile::nodes());
     bench.tokens.push(jwt::tokens());
     bench.main();
+}
+
+/// The other projects' stores in a group.
+fn contenders(group: &str) -> Vec<Contender> {
+    let mut contenders = match group {
+        "memory" => vec![tower::newest::memory(), tower::for_stores::moka()],
+        "redis" => vec![actix::redis(), axum_session::redis()],
+        "valkey" => vec![actix::redis()],
+        "sqlite" => vec![sqlx_sqlite::floor(false)],
+        "sqlite full" => vec![sqlx_sqlite::floor(true)],
+        _ => Vec::new(),
+    };
+
+    let with_pool: fn(Settings) -> Contender = match group {
+        "redis" | "valkey" => tower::for_stores::redis,
+        "postgres" => tower::for_stores::postgres,
+        "mysql" => tower::for_stores::mysql,
+        "sqlite" => |settings| tower::for_stores::sqlite(false, settings),
+        "sqlite full" => |settings| tower::for_stores::sqlite(true, settings),
+        _ => return contenders,
+    };
+    contenders.extend(Settings::ALL.map(with_pool));
+    contenders
 }

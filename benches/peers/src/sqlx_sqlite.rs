@@ -8,6 +8,8 @@ use tower_sessions_sqlx_store::sqlx::sqlite::{
     SqliteConnectOptions, SqliteJournalMode, SqlitePool, SqliteSynchronous,
 };
 
+use crate::pools::Settings;
+
 struct Floor {
     pool: SqlitePool,
     ids: Vec<[u8; 16]>,
@@ -19,9 +21,8 @@ const INSERT: &str = "INSERT INTO raw (data, id) VALUES (?1, ?2)";
 const UPDATE: &str = "UPDATE raw SET data = ?1 WHERE id = ?2";
 const SELECT: &str = "SELECT data FROM raw WHERE id = ?1";
 
-/// Opens a file with sqlx's default pool of ten connections, and with the same journal as
-/// `store-sqlite`.
-pub(crate) async fn pool(setup: &Setup, name: &str, full: bool) -> SqlitePool {
+/// Opens a file with the same journal as `store-sqlite`.
+pub(crate) async fn pool(setup: &Setup, name: &str, full: bool, settings: Settings) -> SqlitePool {
     let synchronous = if full {
         SqliteSynchronous::Full
     } else {
@@ -34,7 +35,7 @@ pub(crate) async fn pool(setup: &Setup, name: &str, full: bool) -> SqlitePool {
         .synchronous(synchronous)
         // By default, calls fail if others keep the file busy for five seconds.
         .busy_timeout(Duration::from_secs(60));
-    SqlitePool::connect_with(options).await.unwrap()
+    settings.sqlite().connect_with(options).await.unwrap()
 }
 
 fn id() -> [u8; 16] {
@@ -74,7 +75,7 @@ impl Subject for Floor {
 pub(crate) fn floor(full: bool) -> Contender {
     let name = if full { "raw sqlx, full" } else { "raw sqlx" };
     Contender::new(name, Role::Floor, move |setup| async move {
-        let pool = pool(&setup, "raw-sqlx", full).await;
+        let pool = pool(&setup, "raw-sqlx", full, Settings::Documented).await;
         sqlx::query(TABLE).execute(&pool).await.unwrap();
         Floor {
             pool,

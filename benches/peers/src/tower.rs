@@ -236,13 +236,12 @@ pub(crate) mod newest {
 pub(crate) mod for_stores {
     subject!(tower_sessions_for_stores, axum_login_for_stores);
 
-    use tower_sessions_redis_store::fred::prelude::{ClientLike as _, Config, Pool};
-    use tower_sessions_sqlx_store::sqlx::{MySqlPool, PgPool};
-
-    type RedisStore = tower_sessions_redis_store::RedisStore<Pool>;
     use tower_sessions_moka_store::MokaStore;
+    use tower_sessions_redis_store::RedisStore;
+    use tower_sessions_redis_store::fred::prelude::Pool;
     use tower_sessions_sqlx_store::{MySqlStore, PostgresStore, SqliteStore};
 
+    use crate::pools::Settings;
     use crate::sqlx_sqlite;
 
     async fn log_in(mut auth: AuthSession<Accounts>) -> Reply<()> {
@@ -259,23 +258,18 @@ pub(crate) mod for_stores {
         auth.user
     }
 
-    /// Opens the store with a pool of six connections, as in its documentation.
-    async fn redis_store(url: &str) -> RedisStore {
-        let pool = Pool::new(Config::from_url(url).unwrap(), None, None, None, 6).unwrap();
-        pool.connect();
-        pool.wait_for_connect().await.unwrap();
-        RedisStore::new(pool)
+    async fn redis_store(url: &str, settings: Settings) -> RedisStore<Pool> {
+        RedisStore::new(settings.redis(url).await)
     }
 
-    /// Opens the store with sqlx's default pool of ten connections.
-    async fn postgres_store(url: &str) -> PostgresStore {
-        let store = PostgresStore::new(PgPool::connect(url).await.unwrap());
+    async fn postgres_store(url: &str, settings: Settings) -> PostgresStore {
+        let store = PostgresStore::new(settings.sqlx().connect(url).await.unwrap());
         store.migrate().await.unwrap();
         store
     }
 
-    async fn mysql_store(url: &str) -> MySqlStore {
-        let store = MySqlStore::new(MySqlPool::connect(url).await.unwrap());
+    async fn mysql_store(url: &str, settings: Settings) -> MySqlStore {
+        let store = MySqlStore::new(settings.sqlx().connect(url).await.unwrap());
         store.migrate().await.unwrap();
         store
     }
@@ -286,34 +280,36 @@ pub(crate) mod for_stores {
         })
     }
 
-    pub(crate) fn redis() -> Contender {
-        Contender::new("tower-sessions redis", Role::Peer, |setup| async move {
-            Peer::new(redis_store(&setup.url).await, &setup)
+    pub(crate) fn redis(settings: Settings) -> Contender {
+        let name = settings.name("tower-sessions redis");
+        Contender::new(name, Role::Peer, move |setup| async move {
+            Peer::new(redis_store(&setup.url, settings).await, &setup)
         })
     }
 
-    pub(crate) fn postgres() -> Contender {
-        Contender::new("tower-sessions postgres", Role::Peer, |setup| async move {
-            Peer::new(postgres_store(&setup.url).await, &setup)
+    pub(crate) fn postgres(settings: Settings) -> Contender {
+        let name = settings.name("tower-sessions postgres");
+        Contender::new(name, Role::Peer, move |setup| async move {
+            Peer::new(postgres_store(&setup.url, settings).await, &setup)
         })
     }
 
-    /// With sqlx's default pool of ten connections.
-    pub(crate) fn mysql() -> Contender {
-        Contender::new("tower-sessions mysql", Role::Peer, |setup| async move {
-            Peer::new(mysql_store(&setup.url).await, &setup)
+    pub(crate) fn mysql(settings: Settings) -> Contender {
+        let name = settings.name("tower-sessions mysql");
+        Contender::new(name, Role::Peer, move |setup| async move {
+            Peer::new(mysql_store(&setup.url, settings).await, &setup)
         })
     }
 
-    /// The same.
-    pub(crate) fn sqlite(full: bool) -> Contender {
+    pub(crate) fn sqlite(full: bool, settings: Settings) -> Contender {
         let name = if full {
             "tower-sessions sqlite, full"
         } else {
             "tower-sessions sqlite"
         };
-        Contender::new(name, Role::Peer, move |setup| async move {
-            let store = SqliteStore::new(sqlx_sqlite::pool(&setup, "peer", full).await);
+        Contender::new(settings.name(name), Role::Peer, move |setup| async move {
+            let file = format!("peer-{settings:?}");
+            let store = SqliteStore::new(sqlx_sqlite::pool(&setup, &file, full, settings).await);
             store.migrate().await.unwrap();
             Peer::new(store, &setup)
         })
@@ -328,32 +324,43 @@ pub(crate) mod for_stores {
         }
     }
 
-    pub(crate) fn sites() -> [Site; 4] {
+    pub(crate) fn moka_site() -> Site {
+        Site::new("tower-sessions moka", Role::Peer, Tier::Memory, |setup| {
+            site(MokaStore::new(None), setup.payload)
+        })
+    }
+
+    pub(crate) fn sites(settings: Settings) -> [Site; 3] {
         [
-            Site::new("tower-sessions moka", Role::Peer, Tier::Memory, |setup| {
-                site(MokaStore::new(None), setup.payload)
-            }),
             Site::new(
-                "tower-sessions redis",
+                settings.name("tower-sessions redis"),
                 Role::Peer,
                 Tier::Redis,
-                |setup| async move { site(redis_store(&setup.redis).await, setup.payload).await },
-            )
-            .also_at_a_distance(),
+                move |setup| async move {
+                    site(redis_store(&setup.redis, settings).await, setup.payload).await
+                },
+            ),
             Site::new(
-                "tower-sessions postgres",
+                settings.name("tower-sessions postgres"),
                 Role::Peer,
                 Tier::Postgres,
-                |setup| async move { site(postgres_store(&setup.postgres).await, setup.payload).await },
-            )
-            .also_at_a_distance(),
+                move |setup| async move {
+                    site(
+                        postgres_store(&setup.postgres, settings).await,
+                        setup.payload,
+                    )
+                    .await
+                },
+            ),
             Site::new(
-                "tower-sessions mysql",
+                settings.name("tower-sessions mysql"),
                 Role::Peer,
                 Tier::MySql,
-                |setup| async move { site(mysql_store(&setup.mysql).await, setup.payload).await },
-            )
-            .also_at_a_distance(),
+                move |setup| async move {
+                    site(mysql_store(&setup.mysql, settings).await, setup.payload).await
+                },
+            ),
         ]
+        .map(Site::also_at_a_distance)
     }
 }

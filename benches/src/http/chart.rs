@@ -57,7 +57,7 @@ pub(crate) fn chart(rows: &[SiteRow]) -> Option<String> {
         42.0,
         BAR_HEIGHT,
         PEER,
-        "tower-sessions on axum, actix-session on actix-web",
+        "tower-sessions with its faster pool on axum, actix-session on actix-web",
     );
     for (_, title, left) in PANELS {
         svg.heading(left, 78.0, title);
@@ -88,10 +88,11 @@ pub(crate) fn chart(rows: &[SiteRow]) -> Option<String> {
     Some(svg.finish(780.0, top))
 }
 
+/// The rate of a site, or that of its tuned variant if that is higher.
 fn rate(rows: &[SiteRow], site: &str, route: &str) -> Option<f64> {
-    let row = rows
-        .iter()
+    rows.iter()
         .filter(|row| !row.is_in_process() && row.shape == Shape::Http1)
-        .find(|row| row.site == site && row.route == route)?;
-    median(&row.rounds)
+        .filter(|row| row.site.trim_end_matches(", tuned") == site && row.route == route)
+        .filter_map(|row| median(&row.rounds))
+        .reduce(f64::max)
 }

@@ -1,4 +1,5 @@
 //! One browser's visit, from its cart to its sign-out, while the store is 1 ms and 20 ms away.
+//! At 20 ms, also the throughput of many browsers.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -8,11 +9,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::browser::Browser;
+use super::browser::{Browser, Shape};
 use super::client::{Client as _, Http1};
 use super::delay::delayed;
-use super::network::serve;
-use super::{HTTP, HttpLength, Site, SiteSetup, Tier, quiet};
+use super::network::{compare_groups, serve};
+use super::{CONNECTIONS, HTTP, HttpLength, Site, SiteRow, SiteSetup, Tier, quiet, tables};
 use crate::statistics::{median, shown, turns};
 use crate::stopwatch::Stopwatch;
 use crate::subject::Role;
@@ -25,6 +26,7 @@ const FAR: Duration = Duration::from_millis(20);
 const PAUSE: Duration = Duration::from_secs(61);
 
 /// The peer that all ratios refer to: it runs on axum, and sees a sign-out on another server.
+/// For each page, the faster of its pools counts.
 const REFERENCE: &str = "tower-sessions";
 
 /// The columns of the tables.
@@ -59,7 +61,8 @@ pub(super) enum Routing {
 /// The seconds of each page, in every round.
 pub(super) type Times = BTreeMap<&'static str, Vec<f64>>;
 
-/// Returns three tables: the round trips of each page, and its speed at each distance as a ratio.
+/// Returns the tables: the round trips of each page, its speed at each distance as a ratio, and
+/// the throughput.
 pub(super) async fn measure(
     sites: &[Site],
     setup: &SiteSetup,
@@ -93,15 +96,53 @@ pub(super) async fn measure(
         let title = format!("speed at {delay:?}, to {REFERENCE}");
         text += &page_table(&title, &cases, |at, page| {
             let tier = cases[at].0.tier;
-            let peer = cases
+            let fastest_peer = cases
                 .iter()
-                .position(|(peer, _)| peer.tier == tier && peer.name.starts_with(REFERENCE))?;
-            Some(shown(
-                seconds(&times[peer], page)? / seconds(&times[at], page)?,
-            ))
+                .zip(times)
+                .filter(|((peer, _), _)| peer.tier == tier && peer.name.starts_with(REFERENCE))
+                .filter_map(|(_, times)| seconds(times, page))
+                .reduce(f64::min)?;
+            Some(shown(fastest_peer / seconds(&times[at], page)?))
         });
     }
-    text
+
+    text + &throughput(sites, setup, length, seed).await
+}
+
+/// Returns the tables of concurrent requests at the longer distance, for the sites on axum.
+async fn throughput(sites: &[Site], setup: &SiteSetup, length: HttpLength, seed: u64) -> String {
+    let setup = at_a_distance(setup, FAR);
+    let is_compared = |site: &&Site| {
+        let has_name = site.name.starts_with("session-tower") || site.name.starts_with(REFERENCE);
+        has_name && site.routings == [Routing::OneServer]
+    };
+
+    let mut cases = Vec::new();
+    for site in sites.iter().filter(is_compared) {
+        let address = serve(site, &setup).await;
+        for route in ["/read", "/count"] {
+            cases.push((SiteRow::new(site, route, Shape::Http1), address));
+        }
+    }
+
+    // At this distance, a turn takes seconds.
+    let length = HttpLength {
+        sessions: 4 * CONNECTIONS,
+        rounds: length.visits,
+        ..length
+    };
+    let rows = compare_groups(cases, length, seed).await;
+    tables(&format!("{CONNECTIONS} clients at {FAR:?}"), &rows)
+}
+
+/// The same servers, behind proxies that delay each round trip.
+fn at_a_distance(setup: &SiteSetup, delay: Duration) -> SiteSetup {
+    SiteSetup {
+        redis: delayed(&setup.redis, delay),
+        postgres: delayed(&setup.postgres, delay),
+        mysql: delayed(&setup.mysql, delay),
+        ..setup.clone()
+    }
 }
 
 /// A table with a line for each case, and a column for each page.
@@ -132,12 +173,7 @@ async fn compare(
     seed: u64,
 ) -> Vec<Times> {
     eprintln!("{HTTP}: the store is {delay:?} away");
-    let setup = SiteSetup {
-        redis: delayed(&setup.redis, delay),
-        postgres: delayed(&setup.postgres, delay),
-        mysql: delayed(&setup.mysql, delay),
-        ..setup.clone()
-    };
+    let setup = at_a_distance(setup, delay);
     let mut servers = vec![Vec::new(); cases.len()];
     for ((site, routing), servers) in cases.iter().zip(&mut servers) {
         servers.push(serve(site, &setup).await);

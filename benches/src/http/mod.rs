@@ -276,6 +276,7 @@ pub(crate) async fn measure(
     filter: &Filter,
     length: HttpLength,
     workers: usize,
+    bytes: usize,
     seed: u64,
 ) -> (Vec<SiteRow>, String) {
     if !filter.chooses(&[HTTP]) {
@@ -290,7 +291,7 @@ pub(crate) async fn measure(
         redis: redis.url(),
         postgres: postgres.url(),
         mysql: mysql.url(),
-        payload: Payload::of(200),
+        payload: Payload::of(bytes),
         workers,
     };
 

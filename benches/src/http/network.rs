@@ -3,16 +3,17 @@
 use std::net::SocketAddr;
 
 use axum::serve::ListenerExt as _;
+use futures_util::future::join_all;
 
 use super::browser::{Browser, Shape};
 use super::client::{Client, Http1, Http2};
 use super::load::Load;
-use super::{App, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of};
+use super::{App, CONNECTIONS, HTTP, HttpLength, ROUTES, Site, SiteRow, SiteSetup, Tier, start_of};
 use crate::group::Filter;
 use crate::statistics::turns;
 
 /// A row that is yet to be measured, and the address of its site.
-type Case = (SiteRow, SocketAddr);
+pub(super) type Case = (SiteRow, SocketAddr);
 
 /// Measures the routes and sites that `filter` selects.
 pub(super) async fn measure(
@@ -38,7 +39,17 @@ pub(super) async fn measure(
             }
         }
     }
+    compare_groups(cases, length, seed).await
+}
+
+/// Measures the cases, one group after another.
+pub(super) async fn compare_groups(
+    mut cases: Vec<Case>,
+    length: HttpLength,
+    seed: u64,
+) -> Vec<SiteRow> {
     cases.sort_by_key(|(row, _)| row.group());
+
     // On the sites' runtime, their workers would poll the clients' sockets.
     let measuring = tokio::task::spawn_blocking(move || {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
@@ -60,7 +71,10 @@ async fn compare<C: Client>(group: &[Case], length: HttpLength, seed: u64) -> Ve
     eprintln!("{HTTP}: {route}, {}, {tier:?}", shape.name());
     let mut requests = Vec::new();
     for case in group {
-        requests.push(sign_in::<C>(case, length.sessions).await);
+        // On all connections, which also fills the site's pool before the first round.
+        let users = length.sessions.div_ceil(CONNECTIONS);
+        let signed_in = join_all((0..CONNECTIONS).map(|_| sign_in::<C>(case, users))).await;
+        requests.push(signed_in.into_iter().flatten().collect());
     }
     // Only now, because actix-web closes a connection that is idle for five seconds.
     let mut loads = Vec::new();

@@ -9,12 +9,12 @@ use crate::statistics::{median, percentile, shown};
 use crate::subject::Role;
 use crate::table::table;
 
-pub(crate) fn tables(rows: &[SiteRow]) -> String {
+pub(crate) fn tables(title: &str, rows: &[SiteRow]) -> String {
     let (in_process, network): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.is_in_process());
     let mut text = in_process_table(&in_process);
     for route in ROUTES {
         let rows = network.iter().copied().filter(|row| row.route == route);
-        text += &network_table(&rows.collect::<Vec<_>>());
+        text += &network_table(&format!("{title}, `{route}`"), &rows.collect::<Vec<_>>());
     }
     text
 }
@@ -60,7 +60,7 @@ fn in_process_table(rows: &[&SiteRow]) -> String {
 }
 
 /// All sites on one route, and ours beside each peer on the same store.
-fn network_table(rows: &[&SiteRow]) -> String {
+fn network_table(title: &str, rows: &[&SiteRow]) -> String {
     let mut rates = String::new();
     let mut comparisons = String::new();
     for row in rows {
@@ -85,7 +85,6 @@ fn network_table(rows: &[&SiteRow]) -> String {
         }
     }
 
-    let title = format!("http, `{}`", rows.first().map_or("", |row| row.route));
     let head = format!("{title} | thousand a second | p50 µs | p99 µs | instructions in process");
     table(&head, &rates) + &table(&format!("{title} | peer | ratio | quartiles"), &comparisons)
 }
