@@ -28,6 +28,9 @@ const LEFT_OUT: &str = r#"
 fn examples() {}
 "#;
 
+/// The tests among the examples that need their own package: its manifests, or its binaries.
+const PACKAGE_TESTS: [&str; 2] = ["mod copies;", "mod tenancy_nginx;"];
+
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=tests");
     println!("cargo::rerun-if-env-changed={}", Tier::VARIABLE);
@@ -77,13 +80,16 @@ fn unpack(paths: &[String], out: &Path) -> Result<(), Box<dyn Error>> {
         history::unpack(&commit, folder, &target)?;
 
         if folder.starts_with("examples") {
+            // Some tests compare their code with the manual's.
+            history::unpack(&commit, "docs", &target)?;
+
             let copy = (ancestors(&commit)?, path);
             copies.entry(folder).or_default().push(copy);
         }
     }
 
     for file in paths.iter().map(|path| out.join(path)) {
-        fs::write(&file, without_header(&fs::read_to_string(&file)?))?;
+        fs::write(&file, includable(&fs::read_to_string(&file)?))?;
     }
 
     if Tier::current() == Some(Tier::Release) {
@@ -106,11 +112,14 @@ fn ancestors(commit: &str) -> Result<u32, Box<dyn Error>> {
     Ok(count.trim().parse()?)
 }
 
-/// Blanks a file's own documentation and attributes, which `include!` does not accept.
-fn without_header(code: &str) -> String {
-    let is_header = |line: &str| line.starts_with("//!") || line.starts_with("#![");
+/// Blanks a file's own documentation and attributes, which `include!` does not accept, and the
+/// [`PACKAGE_TESTS`].
+fn includable(code: &str) -> String {
+    let is_left_out = |line: &str| {
+        line.starts_with("//!") || line.starts_with("#![") || PACKAGE_TESTS.contains(&line)
+    };
     let lines = code
         .lines()
-        .map(|line| if is_header(line) { "" } else { line });
+        .map(|line| if is_left_out(line) { "" } else { line });
     lines.collect::<Vec<_>>().join("\n")
 }
