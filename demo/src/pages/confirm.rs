@@ -9,7 +9,7 @@ use session_core::SessionHandle;
 use session_tower::Session;
 
 use super::authenticated::Authenticated;
-use super::check_out::place_order;
+use super::check_out::{place_order, reviewed_field};
 use super::layout::render;
 use super::notice::{Next, Notice};
 use super::redirect::{Destination, to, to_sign_in};
@@ -25,6 +25,7 @@ pub(crate) struct Confirmation {
     password: String,
     #[serde(default)]
     next: Next,
+    reviewed: Option<String>,
 }
 
 /// Confirms the password. The session keeps its id, its labels and "remember me".
@@ -53,7 +54,7 @@ pub(crate) async fn confirm(
     let redirect = match form.next {
         // The order is placed by this POST. A redirect could only lead to a GET, which other sites
         // can trigger.
-        Next::CheckOut => place_order(&session).await?,
+        Next::CheckOut => place_order(&session, form.reviewed).await?,
         next => to(next.path(), Notice::Confirmed),
     };
     Ok(redirect.into_response())
@@ -80,6 +81,7 @@ pub(super) async fn page(
             @if was_wrong { p.alert #wrong role="alert" { "The password is wrong." } }
             form.stack method="post" action="/confirm" {
                 input type="hidden" name="next" value=(next.name());
+                @if next == Next::CheckOut { (reviewed_field(&cart)) }
                 label {
                     "Password"
                     input type="password" name="password" autocomplete="current-password"

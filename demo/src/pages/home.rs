@@ -8,6 +8,7 @@ use serde::Deserialize;
 use session_core::{SessionError, Verdict};
 use session_tower::Session;
 
+use super::check_out::reviewed_field;
 use super::layout::render;
 use super::visitor::Visitor;
 use super::{notice, support};
@@ -132,6 +133,7 @@ fn cart_table(cart: &Cart) -> Markup {
                 }
             }
             form method="post" action="/check-out" {
+                (reviewed_field(cart))
                 button type="submit" { "Check out" }
             }
         }

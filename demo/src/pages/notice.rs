@@ -18,6 +18,7 @@ pub(crate) enum Notice {
     DeviceGone,
     Ordered,
     NothingToOrder,
+    CartChanged,
     SignInFirst,
     SessionEnded,
     SignInAgain,
@@ -103,6 +104,7 @@ impl Notice {
             Self::NothingToOrder => {
                 "Your cart is empty. If you clicked twice, the first click has placed your order."
             }
+            Self::CartChanged => "Your cart has changed, so nothing was ordered. Please check it.",
             Self::SignInFirst => "Sign in first.",
             Self::SessionEnded => {
                 "Your session has expired, or was ended on another device. Please sign in."

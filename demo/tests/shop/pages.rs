@@ -357,6 +357,24 @@ async fn checking_out_asks_for_a_recent_sign_in() {
 }
 
 #[tokio::test]
+async fn a_cart_that_another_tab_has_changed_is_not_ordered() {
+    let server = Server::start(&["--insecure-cookies"]);
+    let client = server.client();
+    client.sign_in("alice").await;
+
+    for path in ["/check-out", "/confirm"] {
+        let shop = send(&client, "/cart", "action=add&tea=assam").await;
+        assert!(shop.contains(r#"name="reviewed" value="assam:1""#));
+        send(&client, "/cart", "action=add&tea=sencha").await;
+
+        let form = "password=wonderland&next=check-out&reviewed=assam:1";
+        assert!(send(&client, path, form).await.contains("cart has changed"));
+        let form = format!("{form},sencha:1");
+        assert!(send(&client, path, &form).await.contains("Thank you"));
+    }
+}
+
+#[tokio::test]
 async fn confirming_the_password_places_the_order_and_keeps_the_session() {
     let server = Server::start(&["--insecure-cookies", "--fresh-sign-in", "1ms"]);
     let client = server.client();
@@ -370,6 +388,7 @@ async fn confirming_the_password_places_the_order_and_keeps_the_session() {
     let form = send(&client, "/check-out", "").await;
     assert!(form.contains("Confirm and pay € 5.40"), "{form}");
     assert!(form.contains(r#"name="next" value="check-out""#));
+    assert!(form.contains(r#"name="reviewed" value="assam:1""#));
     assert!(!form.contains(r#"name="user""#) && !form.contains(r#"name="remember""#));
 
     // No order is placed by a GET, by another user's password, or from another site.
