@@ -29,9 +29,10 @@ impl<S: SessionStore> Encrypted<S> {
         record: &NewRecord,
         subject: Option<&Subject>,
     ) -> NewRecord {
+        let sealed = self.cipher().seal_new(id, record, subject);
         match record.check(&self.facts().bounds) {
-            Ok(()) => self.cipher().seal_new(id, record, subject),
-            Err(_) => record.clone().with_entries(self.too_long()),
+            Ok(()) => sealed,
+            Err(_) => sealed.with_entries(self.too_long()),
         }
     }
 
@@ -120,11 +121,15 @@ impl<S: SessionStore> Encrypted<S> {
             Some((name, JsonText::encode(&"x".repeat(len)).ok()?))
         };
 
+        // `Draining` and `Sharded` report their smallest store's bounds. The stores are more likely
+        // to agree on the size of a value than on that of a session.
+        let len = if bounds.value_bytes < MAX_SESSION_BYTES {
+            bounds.value_bytes
+        } else {
+            bounds.session_bytes.min(MAX_SESSION_BYTES)
+        };
+
         // Without a limit on sizes, only the number of entries can be exceeded.
-        let len = bounds
-            .value_bytes
-            .min(bounds.session_bytes)
-            .min(MAX_SESSION_BYTES);
         if len == MAX_SESSION_BYTES && bounds.entries < len {
             return (0..=bounds.entries)
                 .filter_map(|number| entry(number, 0))

@@ -6,7 +6,7 @@ use session_core::store::encryption::KEYS;
 use session_core::store::metadata::NOTICES;
 use session_core::store::record::EntryName;
 use session_core::store::{
-    Change, Freshness, LoadOutcome, Record, SessionId, SessionStore, Subject,
+    Bounds, Change, Freshness, LoadOutcome, Record, SessionId, SessionStore, Subject,
 };
 use session_core::{ErrorKind, JsonText, ProviderSession, Sessions, SignIn};
 use store_layers::{Draining, Encrypted, EncryptedBuilder, EncryptionKey};
@@ -347,4 +347,39 @@ fn a_key_is_read_however_it_was_saved() {
     }
     let pattern = EncryptionKey::parse(&"ab".repeat(32)).unwrap_err();
     assert!(pattern.to_string().contains("random"));
+}
+
+/// Saves a new session that is too large for the `small` store, in the default one that replaces
+/// it. Returns the records that this leaves there.
+async fn records_after_an_oversized_write(small: Bounds) -> Vec<(SessionId, Record)> {
+    let large = MemoryStore::new();
+    let small = MemoryStore::builder().bounds(small).build();
+    let draining = Draining::new(large.clone(), small).unwrap();
+    draining.switch();
+
+    let sessions = Sessions::new(Encrypted::builder(draining, key(OLD)).build());
+    let session = sessions.open(Presented::nothing());
+    let addresses = "12 Main Street".repeat(2_500);
+    session.insert("addresses", &addresses).await.unwrap();
+    session.save().await.unwrap_err();
+
+    let scan = large.abilities().scan.unwrap();
+    let mut records = scan.scan(None, 100).await.unwrap();
+    records.retain(|(_, record)| record.get("addresses").is_some());
+    records
+}
+
+#[tokio::test]
+async fn stores_with_unequal_bounds_get_no_plain_text() {
+    let mut small = Bounds {
+        session_bytes: 64 << 10,
+        ..Bounds::default()
+    };
+    assert!(records_after_an_oversized_write(small).await.is_empty());
+
+    // Now the larger store accepts the write that it is meant to refuse.
+    small.value_bytes = small.session_bytes;
+    for (_, record) in records_after_an_oversized_write(small).await {
+        assert!(!String::from_utf8_lossy(record.as_bytes()).contains("Main Street"));
+    }
 }
