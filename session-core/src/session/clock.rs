@@ -11,7 +11,7 @@
 //! - [`Sessions::now_at_latest`] includes it. It only decides refusals that a client recovers from.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -59,6 +59,9 @@ pub(crate) struct StoreClock {
     backoff: Mutex<Option<Deadline>>,
     /// The time until which no other query starts in the background.
     next_retry: Mutex<Option<Deadline>>,
+    /// The number of failed queries. It is part of their subject, so that the query after a failure
+    /// can reach another shard.
+    failures: AtomicU8,
 }
 
 /// The moment at which a call was sent, by both clocks of this machine.
@@ -88,6 +91,7 @@ impl StoreClock {
             is_skewed: AtomicBool::new(false),
             backoff: Mutex::new(None),
             next_retry: Mutex::new(None),
+            failures: AtomicU8::new(0),
         }
     }
 
@@ -301,12 +305,20 @@ impl Sessions {
         let clock = &self.shared.clock;
         let store = self.uninstrumented();
 
-        let sent = clock.sending();
-        let query = Deadline::after(timeout).within(metadata::ticket(store, "session:clock"));
-        let Some(ticket) = query.await else {
-            return Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)
-                .because("the store did not report its time within the timeout"));
+        let subject = match clock.failures.load(Ordering::Relaxed) {
+            0 => "session:clock".to_owned(),
+            failures => format!("session:clock:{failures}"),
         };
+
+        let sent = clock.sending();
+        let query = Deadline::after(timeout).within(metadata::ticket(store, &subject));
+        let ticket = query.await.unwrap_or_else(|| {
+            Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)
+                .because("the store did not report its time within the timeout"))
+        });
+        if ticket.is_err() {
+            clock.failures.fetch_add(1, Ordering::Relaxed);
+        }
 
         clock.observe(ticket?.issued_at(), sent);
         Ok(())

@@ -200,8 +200,8 @@ async fn a_wrong_jump_signs_nobody_out(site: &Site) {
     site.wall.advance(HOUR);
     eventually("the token works", async || site.verify(&phone).is_ok()).await;
 
-    // The store serves sessions but not its time, as when one shard is down. A client would give
-    // up if the token that it has just got were refused, so it is told to try again.
+    // The store serves sessions but not its time. A client would give up if the token that it has
+    // just got were refused, so it is told to try again.
     site.wall.advance(HOUR);
     site.store.fail_all(&[Verb::Ticket], Fault::Refused);
     site.is_recent(&cookie).await;
@@ -278,6 +278,25 @@ async fn a_repeated_refresh_is_no_theft_after_a_wrong_jump() {
     let again = trade(&site.server, &phone).await.unwrap();
     assert_eq!(again.refresh_token, lost.refresh_token);
     assert_eq!(site.verify(&again), Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn tokens_recover_from_a_wrong_jump_while_either_shard_is_down() {
+    for down in 0..2 {
+        let clock = ManualClock::default();
+        let shards = [(); 2].map(|()| Intercept::new(memory(&clock), Script::default()));
+        let stores = shards.clone().map(|shard| Arc::new(shard) as SharedStore);
+        let sharded = Arc::new(Sharded::new(stores).unwrap());
+        let site = Site::new(sharded, clock, |store, _| store).await;
+        let phone = site.phone().await;
+
+        shards
+            .get(down)
+            .unwrap()
+            .fail_all(&[Verb::Ticket], Fault::Refused);
+        site.wall.advance(HOUR);
+        eventually("the token works", async || site.verify(&phone).is_ok()).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
