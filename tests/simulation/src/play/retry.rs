@@ -20,7 +20,7 @@ pub(super) struct HeldRetry {
     _server: Rc<Server>,
     hold: Hold,
     session: SessionNo,
-    /// Whether the retry has to end the session.
+    /// `true` if the retry has to end the session.
     happens: Truth,
     steps_left: u8,
 }
