@@ -22,6 +22,16 @@ impl Payload {
     /// Generates entries with `bytes` bytes in all.
     #[must_use]
     pub fn of(bytes: usize) -> Self {
+        Self::generate(bytes, bytes.saturating_sub(200))
+    }
+
+    /// The same with one long string instead of lists. That is the best case for the peers, which
+    /// parse the whole session for each request.
+    pub(crate) fn without_lists(bytes: usize) -> Self {
+        Self::generate(bytes, 0)
+    }
+
+    fn generate(bytes: usize, list_bytes: usize) -> Self {
         let mut entries: Vec<(String, Value)> = vec![
             (COUNTER.to_owned(), json!(1)),
             ("locale".to_owned(), json!("en-GB")),
@@ -33,7 +43,7 @@ impl Payload {
         // The large entries of real sessions are lists.
         for name in ["cart", "seen", "filters", "form:checkout"] {
             let mut items = Vec::new();
-            let share = bytes.saturating_sub(200) / 4;
+            let share = list_bytes / 4;
             while share > 120 && json!(items).to_string().len() + 120 < share {
                 items.push(item(&mut numbers));
             }

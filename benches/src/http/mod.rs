@@ -291,7 +291,7 @@ pub(crate) async fn measure(
         redis: redis.url(),
         postgres: postgres.url(),
         mysql: mysql.url(),
-        payload: Payload::of(bytes),
+        payload: Payload::without_lists(bytes),
         workers,
     };
 
