@@ -18,7 +18,11 @@ fn limited(app: Router, sessions: Sessions) -> Router {
 
 async fn limit(State(permits): State<Arc<Semaphore>>, request: Request, next: Next) -> Response {
     match permits.try_acquire() {
-        Ok(_permit) => next.run(request).await,
+        Ok(_permit) => {
+            // Without this, requests that only wait for a processor would not count.
+            tokio::task::yield_now().await;
+            next.run(request).await
+        }
         Err(_) => (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "5")]).into_response(),
     }
 }
