@@ -23,20 +23,20 @@ use tower::ServiceExt;
 async fn write_concurrently(browser: Browser<impl Server>) -> String {
     browser.sign_in().await;
     let other = async { _ = browser.post("/write-b").await };
-    browser.write_a_around(other).await;
+    assert_eq!(browser.write_a_around(other).await, 200);
     browser.post("/keys").await
 }
 
 /// Signs out while a request that writes is held. Returns who is signed in afterwards: in the
-/// browser, and with a copy of the cookie from before the sign-out.
-async fn write_during_sign_out(browser: Browser<impl Server>) -> [String; 2] {
+/// browser, and with a copy of the cookie from before the sign-out. The write must get `status`.
+async fn write_during_sign_out(browser: Browser<impl Server>, status: u16) -> [String; 2] {
     browser.sign_in().await;
     let copy = browser.cookies.borrow().header();
     let sign_out = async {
         browser.post("/sign-out").await;
         assert_eq!(browser.server.post("/me", &copy).await.body, NOBODY);
     };
-    browser.write_a_around(sign_out).await;
+    assert_eq!(browser.write_a_around(sign_out).await, status);
     let with_copy = browser.server.post("/me", &copy).await.body;
     [browser.post("/me").await, with_copy]
 }
@@ -63,7 +63,10 @@ mod here {
 
     #[tokio::test]
     async fn a_write_during_a_sign_out_leaves_the_user_signed_out() {
-        assert_eq!(write_during_sign_out(browser()).await, [NOBODY, NOBODY]);
+        assert_eq!(
+            write_during_sign_out(browser(), 409).await,
+            [NOBODY, NOBODY]
+        );
     }
 
     #[tokio::test]
@@ -147,7 +150,7 @@ mod tower_sessions_and_axum_login {
     /// restores the deleted session. The module `redis_store` has the exception.
     #[tokio::test]
     async fn a_write_during_a_sign_out_signs_the_user_in_again() {
-        assert_eq!(write_during_sign_out(browser()).await, [ALICE, ALICE]);
+        assert_eq!(write_during_sign_out(browser(), 200).await, [ALICE, ALICE]);
     }
 
     #[tokio::test]
@@ -242,7 +245,7 @@ mod actix_session_and_actix_identity {
     /// The store saves the deleted session under a new key, and the response sets its cookie.
     #[actix_web::test]
     async fn a_write_during_a_sign_out_signs_the_user_in_again() {
-        assert_eq!(write_during_sign_out(browser()).await, [ALICE, NOBODY]);
+        assert_eq!(write_during_sign_out(browser(), 200).await, [ALICE, NOBODY]);
     }
 
     /// actix-identity keeps the user's ID and has no hook that loads the user. An application can
@@ -385,16 +388,16 @@ impl<S: Server> Browser<S> {
         assert_eq!(self.post("/me").await, ALICE);
     }
 
-    /// Runs `meanwhile` after `/write-a` has loaded its session, and before it saves it.
-    async fn write_a_around(&self, meanwhile: impl Future<Output = ()>) {
+    /// Runs `meanwhile` after `/write-a` has loaded its session, and before it saves it. Returns
+    /// the status of that request.
+    async fn write_a_around(&self, meanwhile: impl Future<Output = ()>) -> u16 {
         let release = async {
             self.backend.held.notified().await;
             meanwhile.await;
             self.backend.released.notify_one();
         };
         let (reply, ()) = tokio::join!(self.send("/write-a"), release);
-        // 409 is the refusal of a write to a session that has ended.
-        assert!(matches!(reply.status, 200 | 409), "{}", reply.status);
+        reply.status
     }
 
     /// Sends a request that must succeed, and returns the body of its response.

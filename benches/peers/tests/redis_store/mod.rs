@@ -12,7 +12,8 @@ use tower_sessions_redis_store::fred::prelude::{ClientLike as _, Config, Pool};
 
 use crate::{Backend, Browser, NOBODY, User, write_during_sign_out};
 
-/// The store saves with `SET XX`, which does not restore a deleted session.
+/// The store saves with `SET XX`, which does not restore a deleted session. Its driver takes
+/// Redis's refusal for an error.
 #[tokio::test]
 async fn a_write_during_a_sign_out_leaves_the_user_signed_out() {
     let redis = RedisServer::start(&[]);
@@ -22,7 +23,7 @@ async fn a_write_during_a_sign_out_leaves_the_user_signed_out() {
     pool.wait_for_connect().await.unwrap();
 
     let browser = browser(RedisStore::new(pool));
-    assert_eq!(write_during_sign_out(browser).await, [NOBODY, NOBODY]);
+    assert_eq!(write_during_sign_out(browser, 500).await, [NOBODY, NOBODY]);
 }
 
 impl AuthUser for User {
