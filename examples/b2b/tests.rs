@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::middleware::map_request;
 use futures_util::future::join_all;
 use http::Request;
 use serde_json::{Value, json};
@@ -47,6 +48,7 @@ impl World {
                 SPA,
             )
             .unwrap()
+            .layer(map_request(travel))
         });
         Self {
             app,
@@ -70,6 +72,13 @@ impl World {
         assert_eq!(who(&sam).await, "alice");
         sam
     }
+}
+
+/// Yields as a network would. Otherwise the first of several concurrent requests can finish before
+/// the others are sent, and they carry its new cookie.
+async fn travel(request: Request<Body>) -> Request<Body> {
+    tokio::task::yield_now().await;
+    request
 }
 
 async fn who(browser: &TestClient) -> String {

@@ -92,6 +92,8 @@ fn unpack(paths: &[String], out: &Path) -> Result<(), Box<dyn Error>> {
         fs::write(&file, includable(&fs::read_to_string(&file)?))?;
     }
 
+    mend_race(out)?;
+
     if Tier::current() == Some(Tier::Release) {
         return Ok(());
     }
@@ -104,6 +106,20 @@ fn unpack(paths: &[String], out: &Path) -> Result<(), Box<dyn Error>> {
         }
     }
     Ok(())
+}
+
+/// Gives Release 11's tests of `b2b` the yield that today's have, in `travel`. Without it, requests
+/// that should be concurrent sometimes are not. The example and the assertions stay as they were.
+fn mend_race(out: &Path) -> io::Result<()> {
+    const APP: &str = "SPA,\n            )\n            .unwrap()";
+    const YIELD: &str = ".layer(axum::middleware::map_request(async |request: Request<Body>| {
+        tokio::task::yield_now().await;
+        request
+    }))";
+
+    let file = out.join("fe9dd304/examples/b2b/tests.rs");
+    let code = fs::read_to_string(&file)?;
+    fs::write(file, code.replace(APP, &[APP, YIELD].concat()))
 }
 
 /// The length of a commit's history, which grows from one release to the next.
