@@ -91,6 +91,7 @@ macro_rules! pages {
             "outages": "docs/outages.md",
             "passkeys": "docs/passkeys.md",
             "postgres-hosted": "store-postgres/README.md#hosted-services-and-poolers",
+            "security-reference": "docs/security-reference.md#exceptions",
             "sqlite-container": "store-sqlite/README.md#in-a-container",
             "sqlite-shared": "store-sqlite/README.md#in-the-applications-own-database",
             "speed-of-encryption": "benches/RESULTS.md",
