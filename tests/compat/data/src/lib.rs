@@ -40,13 +40,25 @@ pub fn recordings() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/releases"))
 }
 
-/// The folders of all releases that are recorded.
+/// The folders of all releases that are recorded, or of those that `SESSION_TEST_RELEASES` lists.
 ///
 /// # Panics
 ///
 /// If there is none.
 #[must_use]
 pub fn recorded() -> Vec<PathBuf> {
+    if let Ok(names) = std::env::var("SESSION_TEST_RELEASES") {
+        let folders: Vec<_> = names
+            .split(',')
+            .map(|name| recordings().join(name))
+            .collect();
+        assert!(
+            folders.iter().all(|folder| folder.is_dir()),
+            "not all of {names} are recorded"
+        );
+        return folders;
+    }
+
     let folders = recordings().read_dir().expect("the recordings");
     let mut folders: Vec<_> = folders.map(|folder| folder.unwrap().path()).collect();
     folders.sort();
