@@ -37,7 +37,9 @@ pub use cluster::{
 };
 pub use group::{Filter, Group, Service, Serving};
 pub use growth::GrowthRow;
-pub use http::{App, HTTP, OpenSite, Site, SiteSetup, Tier, User, actix_main, ignore, try_out};
+pub use http::{
+    App, HTTP, OpenSite, Site, SiteSetup, TUNED, Tier, User, actix_main, ignore, try_out,
+};
 pub use payload::{COUNTER, Payload};
 pub use run::Bench;
 pub use stores::{IN_FLIGHT, Length, Row, SIZES, measure};

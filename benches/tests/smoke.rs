@@ -43,6 +43,7 @@ async fn every_site_counts() {
         redis: redis.url(),
         postgres: postgres.url(),
         mysql: mysql.url(),
+        is_distant: false,
         payload: Payload::of(200),
         workers: 2,
     };

@@ -264,12 +264,14 @@ pub(crate) mod for_stores {
 
     async fn postgres_store(url: &str, settings: Settings) -> PostgresStore {
         let store = PostgresStore::new(settings.sqlx().connect(url).await.unwrap());
+        let store = store.with_table_name(settings.table()).unwrap();
         store.migrate().await.unwrap();
         store
     }
 
     async fn mysql_store(url: &str, settings: Settings) -> MySqlStore {
         let store = MySqlStore::new(settings.sqlx().connect(url).await.unwrap());
+        let store = store.with_table_name(settings.table()).unwrap();
         store.migrate().await.unwrap();
         store
     }
@@ -337,7 +339,8 @@ pub(crate) mod for_stores {
                 Role::Peer,
                 Tier::Redis,
                 move |setup| async move {
-                    site(redis_store(&setup.redis, settings).await, setup.payload).await
+                    let store = redis_store(&setup.redis, settings.adapted_to(&setup)).await;
+                    site(store, setup.payload).await
                 },
             ),
             Site::new(
@@ -345,11 +348,8 @@ pub(crate) mod for_stores {
                 Role::Peer,
                 Tier::Postgres,
                 move |setup| async move {
-                    site(
-                        postgres_store(&setup.postgres, settings).await,
-                        setup.payload,
-                    )
-                    .await
+                    let store = postgres_store(&setup.postgres, settings.adapted_to(&setup)).await;
+                    site(store, setup.payload).await
                 },
             ),
             Site::new(
@@ -357,7 +357,8 @@ pub(crate) mod for_stores {
                 Role::Peer,
                 Tier::MySql,
                 move |setup| async move {
-                    site(mysql_store(&setup.mysql, settings).await, setup.payload).await
+                    let store = mysql_store(&setup.mysql, settings.adapted_to(&setup)).await;
+                    site(store, setup.payload).await
                 },
             ),
         ]

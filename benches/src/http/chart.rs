@@ -1,8 +1,8 @@
 //! The chart that `benches/README.md` opens with: our layers beside their peers, as SVG.
 
-use super::SiteRow;
 use super::browser::Shape;
 use super::svg::{BAR_HEIGHT, OURS, PEER, Svg};
+use super::{SiteRow, TUNED};
 use crate::statistics::{median, shown};
 
 /// The label of each pair of bars, our site, and the peer with the same framework and store.
@@ -92,7 +92,7 @@ pub(crate) fn chart(rows: &[SiteRow]) -> Option<String> {
 fn rate(rows: &[SiteRow], site: &str, route: &str) -> Option<f64> {
     rows.iter()
         .filter(|row| !row.is_in_process() && row.shape == Shape::Http1)
-        .filter(|row| row.site.trim_end_matches(", tuned") == site && row.route == route)
+        .filter(|row| row.site.trim_end_matches(TUNED) == site && row.route == route)
         .filter_map(|row| median(&row.rounds))
         .reduce(f64::max)
 }

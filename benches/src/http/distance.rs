@@ -93,7 +93,7 @@ pub(super) async fn measure(
     });
 
     for (delay, times) in [(NEAR, &near), (FAR, &far)] {
-        let title = format!("speed at {delay:?}, to {REFERENCE}");
+        let title = format!("speed at {delay:?}, to {REFERENCE} with its faster pool");
         text += &page_table(&title, &cases, |at, page| {
             let tier = cases[at].0.tier;
             let fastest_peer = cases
@@ -112,13 +112,14 @@ pub(super) async fn measure(
 /// Returns the tables of concurrent requests at the longer distance, for the sites on axum.
 async fn throughput(sites: &[Site], setup: &SiteSetup, length: HttpLength, seed: u64) -> String {
     let setup = at_a_distance(setup, FAR);
-    let is_compared = |site: &&Site| {
-        let has_name = site.name.starts_with("session-tower") || site.name.starts_with(REFERENCE);
-        has_name && site.routings == [Routing::OneServer]
+    let takes_part = |site: &&Site| {
+        let is_ours_or_reference =
+            site.name.starts_with("session-tower") || site.name.starts_with(REFERENCE);
+        is_ours_or_reference && site.routings.contains(&Routing::OneServer)
     };
 
     let mut cases = Vec::new();
-    for site in sites.iter().filter(is_compared) {
+    for site in sites.iter().filter(takes_part) {
         let address = serve(site, &setup).await;
         for route in ["/read", "/count"] {
             cases.push((SiteRow::new(site, route, Shape::Http1), address));
@@ -141,6 +142,7 @@ fn at_a_distance(setup: &SiteSetup, delay: Duration) -> SiteSetup {
         redis: delayed(&setup.redis, delay),
         postgres: delayed(&setup.postgres, delay),
         mysql: delayed(&setup.mysql, delay),
+        is_distant: true,
         ..setup.clone()
     }
 }

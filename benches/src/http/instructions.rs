@@ -144,6 +144,7 @@ pub(crate) fn run(sites: &[Site], job: &str) {
         redis: job.redis,
         postgres: String::new(),
         mysql: String::new(),
+        is_distant: false,
         payload: Payload::of(200),
         workers: 1,
     };

@@ -106,6 +106,8 @@ pub struct SiteSetup {
     pub postgres: String,
     /// The URL of a `MariaDB` server.
     pub mysql: String,
+    /// `true` if a proxy delays the packets to these servers.
+    pub is_distant: bool,
     /// The entries of a new session.
     pub payload: Payload,
     /// The number of workers of a site on actix-web.
@@ -224,6 +226,9 @@ impl SiteRow {
     }
 }
 
+/// The suffix of the name of a peer whose pool is tuned.
+pub const TUNED: &str = ", tuned";
+
 /// The route whose handler does not use the session. It is measured only in this process.
 const IGNORE: &str = "/ignore";
 /// The routes that use the session.
@@ -291,12 +296,18 @@ pub(crate) async fn measure(
         redis: redis.url(),
         postgres: postgres.url(),
         mysql: mysql.url(),
+        is_distant: false,
         payload: Payload::without_lists(bytes),
         workers,
     };
 
     let mut rows = network::measure(sites, filter, &setup, length, seed).await;
     if filter.chooses(&[HTTP, "process"]) {
+        // Instructions are always counted for this size.
+        let setup = SiteSetup {
+            payload: Payload::of(200),
+            ..setup.clone()
+        };
         rows.extend(in_process::measure(sites, &setup, length, seed).await);
         instructions::add_to(&mut rows, &setup);
     }

@@ -15,6 +15,9 @@ use crate::statistics::turns;
 /// A row that is yet to be measured, and the address of its site.
 pub(super) type Case = (SiteRow, SocketAddr);
 
+/// The most data that safely fits into a cookie once it is encrypted and encoded, in bytes.
+const MAX_COOKIE_DATA: usize = 2048;
+
 /// Measures the routes and sites that `filter` selects.
 pub(super) async fn measure(
     sites: &[Site],
@@ -27,7 +30,8 @@ pub(super) async fn measure(
     for site in sites {
         let mut routes = ROUTES.to_vec();
         routes.retain(|route| site.has(route) && site.tier.is_chosen(filter, route));
-        if routes.is_empty() {
+        let is_too_large = site.tier == Tier::Cookie && setup.payload.bytes > MAX_COOKIE_DATA;
+        if routes.is_empty() || is_too_large {
             continue;
         }
 

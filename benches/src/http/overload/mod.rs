@@ -93,6 +93,7 @@ async fn measure_site(store: &Store, site: &Site, filter: &Filter, count: usize)
         redis: server.url.clone(),
         postgres: server.url.clone(),
         mysql: server.url.clone(),
+        is_distant: false,
         payload: Payload::of(200),
         workers: 0,
     };
