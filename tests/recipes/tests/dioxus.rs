@@ -6,6 +6,7 @@ use dioxus::server::{FullstackState, render_handler};
 use http::{Method, Request};
 use session_tower::testing::TestApp;
 use test_recipes::{Browser, World, listen, recipe};
+use test_servers::RedisServer;
 use tokio::net::TcpStream;
 use tokio::process::Command;
 
@@ -40,12 +41,11 @@ async fn an_outage_is_a_503_and_no_sign_out() {
 
 #[tokio::test]
 async fn server_functions_have_the_session() {
+    let redis = RedisServer::start(&[]);
     let (_, address) = listen().await;
     let assets = tempfile::tempdir().unwrap();
-    let data = tempfile::tempdir().unwrap();
     let mut server = Command::new(env!("CARGO_BIN_EXE_dioxus-app"))
-        .current_dir(&data)
-        .env("SESSION_STORE", "sqlite:sessions.db")
+        .env("SESSION_STORE", redis.url())
         .env("IP", address.ip().to_string())
         .env("PORT", address.port().to_string())
         .env("SITE_URL", "https://app.test")
