@@ -1,28 +1,23 @@
 //! The program and its settings.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::iter;
+use std::process::Command;
 
 use tempfile::TempDir;
+use test_servers::Application;
 
 /// Starts the program and stops it again. Returns its address, or its complaint.
 fn start(folder: &TempDir, settings: &[(&str, &str)]) -> Result<String, String> {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_passkeys"))
-        .current_dir(folder)
-        .env_clear()
-        .env("LISTEN", "127.0.0.1:0")
-        .envs(settings.iter().copied())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
+    let mut program = Application::start(
+        Command::new(env!("CARGO_BIN_EXE_passkeys"))
+            .current_dir(folder)
+            .env_clear()
+            .env("LISTEN", "127.0.0.1:0")
+            .envs(settings.iter().copied()),
+    );
 
-    let mut lines = BufReader::new(program.stdout.take().unwrap()).lines();
-    let address = lines.find_map(|line| line.ok().filter(|line| line.starts_with("http")));
-    program.kill().unwrap();
-
-    let errors = program.wait_with_output().unwrap().stderr;
-    address.ok_or(String::from_utf8(errors).unwrap())
+    let address = iter::from_fn(|| program.next_line()).find(|line| line.starts_with("http"));
+    address.ok_or_else(|| program.log())
 }
 
 #[test]
