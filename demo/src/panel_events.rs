@@ -184,9 +184,11 @@ impl Listener {
         if record == self.shown {
             return;
         }
+
         if record.entries_block() != self.shown.entries_block() {
             self.publish("Its entries have changed");
         }
+
         let details = details(&self.app, Some((self.permit.id, &record))).into_string();
         self.pending
             .push_back(Message::default().event("session").data(details));

@@ -49,7 +49,9 @@ pub(crate) async fn count(request: Request, next: Next) -> Response {
         _ => "other",
     };
     let route = request.extensions().get::<MatchedPath>().cloned();
+
     let response = next.run(request).await;
+
     let route = route
         .as_ref()
         .map_or("none", MatchedPath::as_str)

@@ -95,6 +95,7 @@ impl Balancer {
             (None, failure(StatusCode::SERVICE_UNAVAILABLE))
         })
         .await;
+
         let has_failed = response.status().is_server_error();
         self.metrics.get(strategy).lock().count(took, has_failed);
         (server, response)

@@ -90,11 +90,14 @@ async fn run(
         write!(io::stdout(), "{}", report.markdown)?;
         return Ok(());
     }
+
     let listener = listen(address).await?;
     farm.restore(&mut machines).await?;
     drop(machines);
+
     let address = listener.local_addr()?;
     writeln!(io::stdout(), "http://{address} — Ctrl-C stops it")?;
+
     let routes = page::routes(farm, address);
     tokio::select! {
         () = connections::serve(listener, routes, std::future::pending()) => {}

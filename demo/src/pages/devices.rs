@@ -94,12 +94,14 @@ pub(crate) async fn sign_out_one(
         .ok()
         .and_then(|Path(id)| id.parse().ok())
         .ok_or_else(|| Problem::new(Kind::NotFound, "this is not a valid device id"))?;
+
     if user.id().await? == Some(id) {
         return Ok(sign_out_here(&user).await);
     }
     if let Some(refusal) = refusal(&app, &user, Next::Devices) {
         return Ok(refusal);
     }
+
     let notice = if user.sign_out_device(id).await? {
         Notice::DeviceSignedOut
     } else {

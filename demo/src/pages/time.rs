@@ -37,12 +37,14 @@ pub(crate) fn format_duration(duration: Duration) -> String {
         (seconds / 60 % 60, "min"),
         (seconds % 60, "s"),
     ];
+
     let mut parts = units
         .iter()
         .skip_while(|(count, _)| *count == 0)
         .take(2)
         .filter(|(count, _)| *count > 0)
         .map(|(count, unit)| format!("{count} {unit}"));
+
     match (parts.next(), parts.next()) {
         (Some(first), Some(second)) => format!("{first} {second}"),
         (Some(only), None) => only,

@@ -281,6 +281,7 @@ fn refresh_token(token: &str) -> Markup {
         .map(|id| SessionId::from_bytes(*id).to_string());
     let number = bytes.get(16..20).and_then(|number| number.try_into().ok());
     let mac = bytes.get(20..).unwrap_or_default();
+
     html! {
         section.card aria-labelledby="refresh-title" {
             h2 #refresh-title { "Refresh token" }
