@@ -17,8 +17,6 @@ mod people;
 mod server;
 mod shop;
 
-use std::fs::File;
-use std::path::Path;
 use std::time::Duration;
 
 use any_tab::AnyTab;
@@ -26,6 +24,7 @@ use chromium::{Chromium, Tab};
 use demo::Config;
 use people::fits;
 use server::Server;
+use test_support::log::Log;
 
 /// The timeout of everything that a browser does: a guard against hangs.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -137,16 +136,10 @@ async fn the_button_of_a_listed_user_obeys_remember_me() {
 /// A name on the local network is no trustworthy origin: browsers drop `Secure` cookies there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
-    let log = Path::new(env!("CARGO_TARGET_TMPDIR")).join("local-network.log");
-    tracing_subscriber::fmt()
-        .with_max_level(tracing_subscriber::filter::LevelFilter::WARN)
-        .with_writer(File::create(&log).unwrap())
-        .init();
-    let warnings = || {
-        let log = std::fs::read_to_string(&log).unwrap();
-        log.matches("a browser will drop the session's cookie")
-            .count()
-    };
+    Log::capture_shared();
+    let warning = "a browser will drop the session's cookie";
+    let warnings = || Log::text().matches(warning).count();
+
     let chromium = Chromium::start().await;
     for insecure_cookies in [true, false] {
         let config = Config {
