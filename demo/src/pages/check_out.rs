@@ -37,7 +37,8 @@ pub(super) async fn place_order(
     session: &SessionHandle,
     reviewed: Option<String>,
 ) -> Result<Destination, Problem> {
-    // Another tab may have changed the cart since this one showed it.
+    // Another tab may have changed the cart since this one showed it. A shop that charges money
+    // compares the cart that it has taken, and puts it back if that differs.
     if let Some(reviewed) = reviewed
         && let Some(cart) = session.get(CART).await?
         && summary(&cart) != reviewed
