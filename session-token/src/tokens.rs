@@ -160,6 +160,7 @@ impl Tokens {
             warning::of_short_window(self.shared.repeats.window);
         }
 
+        self.require_time().await?;
         let response = self.response(session, generation, Some(number)).await?;
         session.keep_listed().await?;
         Ok(response)
@@ -173,6 +174,7 @@ impl Tokens {
     /// As [`Tokens::issue`], except that a web view gets a token.
     pub async fn access(&self, session: &SessionHandle) -> Result<TokenResponse, TokenError> {
         let generation = generation_of_cookie(session).await?;
+        self.require_time().await?;
         self.response(session, generation, None).await
     }
 
@@ -190,11 +192,7 @@ impl Tokens {
         let token = self.require_refresh(refresh_token)?;
         let session = self.open(Self::presenting_refresh(token));
 
-        // While the time is in doubt, `verify` might refuse the new token at once, which a client
-        // would take for a sign-out.
-        self.sessions
-            .sync_after_suspend(self.shared.life / 2)
-            .await?;
+        self.require_time().await?;
 
         // Try `claims_from` before the token is spent: a bug in it must not sign the client out.
         self.shared
@@ -331,6 +329,13 @@ impl Tokens {
             self.sessions.report_unknown_token();
         }
         token.ok_or(TokenError::InvalidGrant)
+    }
+
+    /// Queries the store's time if it is in doubt. Otherwise `verify` might refuse a new token at
+    /// once, which a client would take for a sign-out.
+    async fn require_time(&self) -> Result<(), TokenError> {
+        let tolerance = self.shared.life / 2;
+        Ok(self.sessions.sync_after_suspend(tolerance).await?)
     }
 
     /// Makes an access token and, if there is a `number`, a refresh token.

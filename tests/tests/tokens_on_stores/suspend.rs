@@ -267,6 +267,22 @@ async fn a_store_that_wakes_slowly_tells_a_suspend_from_a_wrong_jump() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_page_gets_a_valid_token_if_the_network_returns_late_after_a_suspend() {
+    let site = Site::in_memory().await;
+    let cookie = site.browser().await;
+    let sessions = site.server.sessions();
+    let request = || sessions.open(sessions.read([cookie.as_bytes()]));
+
+    site.suspend();
+    site.store.fail_all(&Verb::ALL, Fault::Refused);
+    request().subject().await.unwrap_err();
+
+    site.store.heal();
+    let issued = site.server.access(&request()).await.unwrap();
+    assert_eq!(site.verify(&issued), Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_repeated_refresh_is_no_theft_after_a_wrong_jump() {
     let site = Site::in_memory().await;
     let phone = site.phone().await;
