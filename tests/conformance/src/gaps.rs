@@ -191,14 +191,21 @@ pub(crate) const BOUNDED: Gap = Gap {
     remedy: "add Suite::bounded, if the store has such a limit",
 };
 
-const NEVER_CHECKED: &str = "\
-- No set-up checks power cuts, partitions between nodes, locks or clocks that differ between
+/// The limits of every run, each with its risk.
+const NEVER_CHECKED: [(&str, &str); 2] = [
+    (
+        "No set-up checks power cuts, partitions between nodes, locks or clocks that differ between
   machines, locks that expire under their holder, rows that the database evicts by itself, a batch
-  that the server refuses in part, or a purge that fails halfway.
-  Risk: sessions, sign-outs or expiry events are lost. Review these yourself.
-- The proxy loses a commit once. If the driver repeats it safely, its error never reaches the store.
-  Risk: a failed write reports success, or is applied twice. To check: turn that retry off,
-  or let the server fail commits.";
+  that the server refuses in part, or a purge that fails halfway.",
+        "Risk: sessions, sign-outs or expiry events are lost. Review these yourself.",
+    ),
+    (
+        "The proxy loses a commit once. If the driver repeats it safely, its error never reaches \
+         the store.",
+        "Risk: a failed write reports success, or is applied twice. To check: turn that retry off,
+  or let the server fail commits.",
+    ),
+];
 
 /// The gaps of a run.
 #[derive(Debug, Default)]
@@ -214,7 +221,9 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn new(notes: &'static [(&'static str, &'static str)]) -> Self {
         for (start, _) in notes {
-            let is_known = ALL.iter().any(|gap| gap.promise.starts_with(start));
+            let limits = NEVER_CHECKED.map(|(limit, _)| limit);
+            let mut known = ALL.iter().map(|gap| gap.promise).chain(limits);
+            let is_known = known.any(|promise| promise.starts_with(start));
             assert!(is_known, "no promise begins with {start:?}");
         }
         Self {
@@ -231,6 +240,12 @@ impl Report {
 
     pub(crate) fn has(&self, suite: &str, gap: Gap) -> bool {
         self.gaps.contains(&(gap, suite.to_owned()))
+    }
+
+    fn note_on(&self, promise: &str) -> Option<&'static str> {
+        let mut notes = self.notes.iter();
+        let (_, note) = notes.find(|(start, _)| promise.starts_with(start))?;
+        Some(note)
     }
 }
 
@@ -260,12 +275,15 @@ impl fmt::Display for Report {
                 _ => writeln!(f, "- {}.\n  In: {}.", gap.promise, suites.join(", "))?,
             }
 
-            let mut notes = self.notes.iter();
-            match notes.find(|(start, _)| gap.promise.starts_with(start)) {
-                Some((_, note)) => writeln!(f, "  {note}")?,
+            match self.note_on(gap.promise) {
+                Some(note) => writeln!(f, "  {note}")?,
                 None => writeln!(f, "  Risk: {}. To check: {}.", gap.risk, gap.remedy)?,
             }
         }
-        writeln!(f, "{NEVER_CHECKED}")
+
+        for (limit, risk) in NEVER_CHECKED {
+            writeln!(f, "- {limit}\n  {}", self.note_on(limit).unwrap_or(risk))?;
+        }
+        Ok(())
     }
 }

@@ -32,4 +32,13 @@ pub(crate) const NOTES: &[(&str, &str)] = &[
         "A store with a size limit",
         "Only memory and the cluster have such a limit. `cargo test --test stores` checks both.",
     ),
+    (
+        "No set-up checks",
+        "`cargo xtask test --only system,soak` checks partitions, wrong clocks and evictions. \
+         No test cuts the power.",
+    ),
+    (
+        "The proxy loses a commit",
+        "Our drivers repeat no commit, so `cargo xtask test --ci --only suite` checks that error.",
+    ),
 ];
