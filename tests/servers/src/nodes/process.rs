@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::marker::PhantomData;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -110,6 +110,11 @@ impl<Request, Reply> Process<Request, Reply> {
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.calls.is_over.load(Ordering::Relaxed)
+    }
+
+    /// Returns how it has ended, or `None` while it runs.
+    pub async fn exit_status(&self) -> Option<ExitStatus> {
+        self.child.lock().await.try_wait().ok().flatten()
     }
 
     /// Ends it at once: `kill -9`.

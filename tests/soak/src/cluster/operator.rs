@@ -36,8 +36,14 @@ impl Health {
 impl Cluster {
     pub(crate) async fn call(&self, node: usize, request: Request) -> Result<Response, String> {
         let process = self.process(node).ok_or("it does not run")?;
-        let response = process.call(request, PATIENCE).await;
-        response.map_err(|error| format!("node {node}: {error:?}"))
+        match process.call(request, PATIENCE).await {
+            Ok(response) => Ok(response),
+            // A node that is killed from outside logs nothing.
+            Err(error) => Err(match process.exit_status().await {
+                Some(status) => format!("node {node} has ended ({status})"),
+                None => format!("node {node}: {error:?}"),
+            }),
+        }
     }
 
     pub(crate) async fn health(&self, node: usize) -> Result<Health, String> {
