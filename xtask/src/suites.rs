@@ -72,13 +72,19 @@ pub(crate) fn operations(context: &Context, programs: &[&Program]) -> Report {
 
 /// The simulation of whole nodes, of which the step `unit` plays a sample.
 pub(crate) fn stories(context: &Context) -> Report {
-    let is_chosen = |it: &Program| it.kind == Kind::Unit && it.package == "store-cluster";
-    let all = vec![
-        ("CLUSTER_PAIRS", u32::MAX.to_string().into()),
-        ("CLUSTER_STORIES", "200".into()),
-    ];
-    let arguments = ["--include-ignored", "a_cluster_survives"];
-    run(context, &context.tests(is_chosen), &arguments, &all)
+    let workspace = &context.workspace;
+    let mut command = workspace.cargo(&["test", "--locked", "--package=store-cluster", "--lib"]);
+    command
+        .args(["--", "--include-ignored", "a_cluster_survives"])
+        .env("CLUSTER_PAIRS", u32::MAX.to_string())
+        .env("CLUSTER_STORIES", "200")
+        .env("CARGO_TERM_COLOR", "never");
+
+    // Most of its time goes to tokio, which the build of the other steps does not optimise.
+    command
+        .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")
+        .env("CARGO_TARGET_DIR", workspace.target.join("stories"));
+    cargo_tests(context, &mut command)
 }
 
 /// Runs test programs on shared servers.
