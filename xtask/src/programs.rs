@@ -20,7 +20,7 @@ use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::workspace::Workspace;
 
-/// The timeout of a test program in the release tier, whose simulations are long.
+/// The timeout of the build and of a test program in the release tier, where both are long.
 const RELEASE_LIMIT: Duration = Duration::from_secs(3 * 60 * 60);
 
 /// A program that `cargo test` built.
@@ -103,7 +103,7 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
     command.args(["--no-run", "--message-format", "json-render-diagnostics"]);
     let schedule = schedule::all(&context.workspace)?;
     let mut build = Build::default();
-    process::read(&mut command, |line| {
+    process::read_for(&mut command, limit(context.tier), |line| {
         if !build.add(line, &schedule) {
             println!("{line}");
         }
@@ -113,6 +113,13 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
     let size = |program: &Program| program.file.metadata().map_or(0, |file| file.len());
     build.programs.sort_by_cached_key(|it| Reverse(size(it)));
     Ok(build)
+}
+
+fn limit(tier: Tier) -> Duration {
+    match tier {
+        Tier::Release => RELEASE_LIMIT,
+        Tier::Quick | Tier::Ci => process::LIMIT,
+    }
 }
 
 impl Build {
@@ -229,14 +236,10 @@ fn run_one(program: &Program, command: &mut Command, context: &Context) -> (Repo
         return (report.clone(), text);
     }
 
-    let limit = match context.tier {
-        Tier::Release => RELEASE_LIMIT,
-        Tier::Quick | Tier::Ci => process::LIMIT,
-    };
     let started = now();
     let mut counts = Counts::of(program.label());
     let mut text = String::new();
-    let outcome = process::read_for(command, limit, |line| {
+    let outcome = process::read_for(command, limit(context.tier), |line| {
         if counts.add(line) == Line::Notable || context.verbose {
             text.push_str(line);
             text.push('\n');
