@@ -68,6 +68,7 @@ impl World {
         self.check_equal(&replicas)?;
         for (index, replica) in replicas.iter().enumerate() {
             self.check_kept(index, replica)?;
+            self.check_fenced(index, replica)?;
         }
         Ok(())
     }
@@ -187,6 +188,18 @@ impl World {
                 return Err(format!(
                     "subject {number} has {live} sessions on node {index}"
                 ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that no acknowledged revoke is forgotten. A run is shorter than a session's longest
+    /// life, so a node that was cut off could still bring a session from before it.
+    fn check_fenced(&self, index: usize, replica: &Replica) -> Result<(), String> {
+        for (subject, revokes) in &self.ledger.acked_revokes {
+            let fence = replica.fences.get(subject);
+            if !fence.is_some_and(|fence| revokes.is_within(&fence.revokes)) {
+                return Err(format!("node {index} has forgotten a revoke of {subject}"));
             }
         }
         Ok(())

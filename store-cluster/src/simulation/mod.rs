@@ -30,7 +30,7 @@ use self::plan::{Plan, sample_size};
 use self::world::{Event, REST_TIMEOUT, START_UP, World};
 
 /// The number of seeds in the release tier. They find every fault of `cargo xtask mutants`, the
-/// rarest with seed 141.
+/// rarest with seed 56.
 const SEEDS: u64 = 145;
 
 /// The result of a run.
