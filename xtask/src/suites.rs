@@ -78,6 +78,7 @@ pub(crate) fn stories(context: &Context) -> Report {
         .args(["--", "--include-ignored", "a_cluster_survives"])
         .env("CLUSTER_PAIRS", u32::MAX.to_string())
         .env("CLUSTER_STORIES", "200")
+        .env(Tier::VARIABLE, Tier::Release.name())
         .env("CARGO_TERM_COLOR", "never");
 
     // Most of its time goes to tokio, which the build of the other steps does not optimise.
