@@ -20,7 +20,7 @@ use crate::steps::{Context, Report};
 use crate::tier::Tier;
 use crate::workspace::Workspace;
 
-/// The timeout of the build and of a test program in the release tier, where both are long.
+/// The release tier has long builds and long simulations.
 const RELEASE_LIMIT: Duration = Duration::from_secs(3 * 60 * 60);
 
 /// A program that `cargo test` built.
@@ -115,7 +115,8 @@ pub(crate) fn build(context: &Context) -> Result<Build, String> {
     Ok(build)
 }
 
-fn limit(tier: Tier) -> Duration {
+/// The timeout of a build, or of a run of tests.
+pub(crate) fn limit(tier: Tier) -> Duration {
     match tier {
         Tier::Release => RELEASE_LIMIT,
         Tier::Quick | Tier::Ci => process::LIMIT,
@@ -219,11 +220,15 @@ pub(crate) fn run(
             });
         }
     });
-    let total = total.into_inner().unwrap_or_else(PoisonError::into_inner);
-    if total == Report::default() {
+    fail_if_empty(total.into_inner().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// A filter that matches no test must not pass.
+pub(crate) fn fail_if_empty(report: Report) -> Report {
+    if report == Report::default() {
         return Report::check(Err("no test ran".to_owned()));
     }
-    total
+    report
 }
 
 fn run_one(program: &Program, command: &mut Command, context: &Context) -> (Report, String) {

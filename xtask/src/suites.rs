@@ -85,7 +85,7 @@ pub(crate) fn stories(context: &Context) -> Report {
     command
         .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")
         .env("CARGO_TARGET_DIR", workspace.target.join("stories"));
-    cargo_tests(context, &mut command)
+    programs::fail_if_empty(cargo_tests(context, &mut command))
 }
 
 /// Runs test programs on shared servers.
@@ -269,7 +269,7 @@ fn outside(context: &Context, folder: &str) -> Command {
 /// Runs a `cargo test`, and counts its tests.
 fn cargo_tests(context: &Context, command: &mut Command) -> Report {
     let mut counts = Counts::default();
-    let outcome = process::read(command, |line| {
+    let outcome = process::read_for(command, programs::limit(context.tier), |line| {
         if counts.add(line) == Line::Notable || context.verbose {
             println!("{line}");
         }
