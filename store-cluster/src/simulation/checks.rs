@@ -193,8 +193,8 @@ impl World {
         Ok(())
     }
 
-    /// Checks that no acknowledged revoke is forgotten. A run is shorter than a session's longest
-    /// life, so a node that was cut off could still bring a session from before it.
+    /// Checks that no acknowledged revoke is forgotten. A run is shorter than `max_lifetime`, so a
+    /// partitioned node could still bring back a revoked session.
     fn check_fenced(&self, index: usize, replica: &Replica) -> Result<(), String> {
         for (subject, revokes) in &self.ledger.acked_revokes {
             let fence = replica.fences.get(subject);
