@@ -151,10 +151,10 @@ impl Server {
             let mail = fs::read_to_string(self.folder.path().join("mail")).ok()?;
             // Quoted-printable breaks long lines.
             let mail = mail.replace("=\r\n", "");
-            let mut paths = mail.lines().filter_map(|line| line.strip_prefix(SITE));
-            paths
-                .find(|path| path.starts_with(prefix))
-                .map(str::to_owned)
+            let mut links = mail.lines().filter_map(|line| line.strip_prefix(SITE));
+            let link = links.find(|link| link.starts_with(prefix))?;
+            // The query is still escaped, and would match nothing in the log.
+            link.split('?').next().map(str::to_owned)
         };
         assert!(until(|| find().is_some()), "no {prefix}: {}", self.log());
         find().unwrap()
