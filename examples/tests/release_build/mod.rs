@@ -74,8 +74,10 @@ async fn a_reset_link_is_mailed_and_not_printed() {
     let link = server.mailed("/reset/");
     server.submit(&link, &password).await;
 
+    // An encoded mail has a line break in the token's second half.
     let token = link.trim_start_matches("/reset/");
-    assert!(!server.log().contains(token), "{}", server.log());
+    let first_half = &token[..token.len() / 2];
+    assert!(!server.log().contains(first_half), "{}", server.log());
 }
 
 /// Builds the programs, and returns their folder.
