@@ -142,8 +142,9 @@ impl World {
     /// Crashes a node, if all nodes have converged since the last crash. An acknowledged change has
     /// two copies, of which only one may be lost at a time.
     ///
-    /// Rarely, a revoke has one copy, because the only peer has just become ready and its status is
-    /// still on the way. A crash at that moment would fail the checks, although the code is right.
+    /// Rarely, a delete or a revoke is acknowledged with one copy. The only peer has just become
+    /// ready, but its status is still on the way, so it is not waited for. If the node crashes
+    /// before the peer has the change, the checks fail, although no node broke the protocol.
     fn crash(&mut self, node: usize) {
         if self.nodes[node].paused_until > self.now || !std::mem::take(&mut self.may_crash) {
             return;
