@@ -277,10 +277,19 @@ async fn concurrent_ends_share_a_commit_and_do_not_wait_for_a_locked_one() {
     let (locked, _) = create(&store, &new_record()).await;
     let mut holder = schema.holder(locked).await;
 
+    // A reply can arrive before its caller yields. Without this lock, the next call would then
+    // find the store idle, and be sent alone too.
+    let lock = schema.sql("SAVEPOINT gate; LOCK TABLE {}.session_records IN EXCLUSIVE MODE");
+    holder.execute(sqlx::raw_sql(lock)).await.unwrap();
+
+    let kinds = [Remember::Id, Remember::Secrets].into_iter().cycle();
+    let twice = sessions.iter().chain(&sessions).zip(kinds);
+    let ends = join_all(twice.map(|((id, _), kind)| store.delete(*id, kind)));
     let others = async {
-        let kinds = [Remember::Id, Remember::Secrets].into_iter().cycle();
-        let twice = sessions.iter().chain(&sessions).zip(kinds);
-        let replies = join_all(twice.map(|((id, _), kind)| store.delete(*id, kind))).await;
+        let (replies, ()) = tokio::join!(ends, async {
+            schema.until_waiting(2).await;
+            holder.execute("ROLLBACK TO gate").await.unwrap();
+        });
         schema.until_waiting(1).await;
         holder.execute("ROLLBACK").await.unwrap();
         replies
@@ -299,8 +308,9 @@ async fn concurrent_ends_share_a_commit_and_do_not_wait_for_a_locked_one() {
     assert!(locked.unwrap());
     assert_eq!(ended, 40);
 
+    // One for the batch, and one for the locked session.
     let commits = "SELECT count(DISTINCT xmin::text) FROM {}.session_records";
-    assert!(schema.value::<i64>(commits).await <= 4);
+    assert_eq!(schema.value::<i64>(commits).await, 2);
     let remembered = "SELECT count(*) FROM {}.session_records WHERE secrets <> ''";
     assert_eq!(schema.value::<i64>(remembered).await, 20);
 }
