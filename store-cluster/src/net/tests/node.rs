@@ -1,6 +1,7 @@
 //! Nodes of a mesh that send the frames of a test, and record what they receive.
 
 use std::collections::{HashMap, HashSet, VecDeque};
+use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -184,7 +185,7 @@ impl Node {
 
     pub(crate) async fn sees(&self, what: &Seen) {
         let is_seen = || self.handler.seen.lock().contains(what);
-        eventually(is_seen, &format!("{what:?}")).await;
+        eventually(is_seen, what).await;
     }
 
     /// Waits until this node has noticed the end of so many connections to `other`. Until then it
@@ -230,12 +231,15 @@ pub(crate) fn any_port() -> Listener {
 }
 
 /// Waits until a condition holds, for at most 30 s.
-pub(crate) async fn eventually(mut holds: impl FnMut() -> bool, what: &str) {
+///
+/// `what` is only formatted after a timeout: a large frame would block the nodes' thread for
+/// longer than a link may be silent.
+pub(crate) async fn eventually(mut holds: impl FnMut() -> bool, what: impl Debug) {
     let waiting = async {
         while !holds() {
             sleep(Duration::from_millis(5)).await;
         }
     };
     let waited = timeout(Duration::from_secs(30), waiting).await;
-    assert!(waited.is_ok(), "timed out: {what}");
+    assert!(waited.is_ok(), "timed out: {what:?}");
 }
