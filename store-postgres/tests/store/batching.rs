@@ -277,8 +277,8 @@ async fn concurrent_ends_share_a_commit_and_do_not_wait_for_a_locked_one() {
     let (locked, _) = create(&store, &new_record()).await;
     let mut holder = schema.holder(locked).await;
 
-    // A reply can arrive before its caller yields. Without this lock, the next call would then
-    // find the store idle, and be sent alone too.
+    // The first delete is sent alone. This lock keeps it in flight until the others have queued.
+    // Otherwise its reply could arrive before it yields, and the next would be sent alone too.
     let lock = schema.sql("SAVEPOINT gate; LOCK TABLE {}.session_records IN EXCLUSIVE MODE");
     holder.execute(sqlx::raw_sql(lock)).await.unwrap();
 
@@ -287,6 +287,7 @@ async fn concurrent_ends_share_a_commit_and_do_not_wait_for_a_locked_one() {
     let ends = join_all(twice.map(|((id, _), kind)| store.delete(*id, kind)));
     let others = async {
         let (replies, ()) = tokio::join!(ends, async {
+            // The first delete, and the batch.
             schema.until_waiting(2).await;
             holder.execute("ROLLBACK TO gate").await.unwrap();
         });

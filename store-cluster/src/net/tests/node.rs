@@ -232,8 +232,8 @@ pub(crate) fn any_port() -> Listener {
 
 /// Waits until a condition holds, for at most 30 s.
 ///
-/// `what` is only formatted after a timeout: a large frame would block the nodes' thread for
-/// longer than a link may be silent.
+/// `what` is only formatted after a timeout. Formatting a large frame can block the nodes' thread
+/// for longer than a link may be silent.
 pub(crate) async fn eventually(mut holds: impl FnMut() -> bool, what: impl Debug) {
     let waiting = async {
         while !holds() {
