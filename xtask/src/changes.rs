@@ -80,8 +80,6 @@ fn owner(workspace: &Workspace, file: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     #[test]
@@ -101,6 +99,8 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn changes_of_the_branch_count_whether_committed_or_not_and_those_of_main_do_not() {
+        use std::fs;
+
         let root = std::env::temp_dir().join(format!("changes-{}", std::process::id()));
         fs::create_dir_all(&root).expect("a folder");
         let script = "
