@@ -277,8 +277,9 @@ async fn concurrent_ends_share_a_commit_and_do_not_wait_for_a_locked_one() {
     let (locked, _) = create(&store, &new_record()).await;
     let mut holder = schema.holder(locked).await;
 
-    // The first delete is sent alone. This lock keeps it in flight until the others have queued.
-    // Otherwise its reply could arrive before it yields, and the next would be sent alone too.
+    // The first delete, of an absent session, is sent alone. This lock keeps it in flight until
+    // the others have queued. Otherwise it could finish without yielding, and the next delete
+    // would be sent alone too.
     let lock = schema.sql("SAVEPOINT gate; LOCK TABLE {}.session_records IN EXCLUSIVE MODE");
     holder.execute(sqlx::raw_sql(lock)).await.unwrap();
 
