@@ -119,12 +119,27 @@ pub(crate) fn plain(context: &Context) -> Report {
     Report::check(process::show_for(&mut command, PLAIN_LIMIT))
 }
 
+/// Checks each public crate in a call of its own, because cargo unifies the features of all the
+/// crates in one call.
+pub(crate) fn defaults(context: &Context) -> Report {
+    let workspace = &context.workspace;
+    let check_alone = |member: &Package| {
+        let mut command = workspace.cargo(&["check", "--quiet", "--package", &member.name]);
+        Report::check(run(&mut command))
+    };
+
+    workspace
+        .public()
+        .map(check_alone)
+        .fold(Report::default(), Report::and)
+}
+
 pub(crate) fn features(context: &Context) -> Report {
     let mut command =
         context
             .workspace
             .cargo(&["hack", "check", "--each-feature", "--package", "demo"]);
-    // A crate without features is compiled alone by `packages`.
+    // A crate without features is compiled alone by `defaults`.
     let has_features = |member: &&Package| member.features.keys().any(|it| it != "default");
     for member in context.workspace.public().filter(has_features) {
         command.args(["--package", &member.name]);

@@ -186,6 +186,14 @@ pub(crate) const STEPS: &[Step] = &[
         run: Run::Other(checks::docs),
     },
     Step {
+        name: "defaults",
+        why: "every public crate compiles alone, with its default features",
+        tier: Tier::Ci,
+        stage: Stage::Background,
+        needs: &[],
+        run: Run::Other(checks::defaults),
+    },
+    Step {
         name: "python",
         why: "pyflakes has no warning about the tests in Python",
         tier: Tier::Ci,
@@ -209,10 +217,11 @@ pub(crate) const STEPS: &[Step] = &[
         needs: &[CARGO_DENY],
         run: Run::Other(dependencies::policy),
     },
+    // A new advisory must not block a change that has nothing to do with it.
     Step {
         name: "advisories",
         why: "no dependency has a known vulnerability, is abandoned or was withdrawn",
-        tier: Tier::Ci,
+        tier: Tier::Release,
         stage: Stage::Background,
         needs: &[CARGO_DENY],
         run: Run::Other(dependencies::advisories),
