@@ -220,7 +220,7 @@ async fn socket(session: SignedIn, upgrade: WebSocketUpgrade) -> Response {
 async fn ban(admin: SignedIn, db: State<Db>, number: Path<u64>) -> Result<Redirect, Error> {
     db.numbers.write().await.remove(&*number);
     // The number alone would compile, too, and sign nobody out.
-    admin.sessions().sign_out(db.id_of(*number)).await?;
+    admin.sessions().sign_out_user(db.id_of(*number)).await?;
     Ok(Redirect::to("/"))
 }
 
@@ -228,7 +228,7 @@ async fn ban(admin: SignedIn, db: State<Db>, number: Path<u64>) -> Result<Redire
 async fn sign_out_all(admin: SignedIn, db: State<Db>) -> Result<Redirect, Error> {
     let numbers = db.numbers.read().await.clone();
     for number in numbers {
-        admin.sessions().sign_out(db.id_of(number)).await?;
+        admin.sessions().sign_out_user(db.id_of(number)).await?;
     }
     Ok(Redirect::to("/"))
 }

@@ -86,7 +86,7 @@ async fn reset(
     let advice = "Not you? Secure your mailbox, and reset the password again.";
     app.notify(&user.email, "Your password was reset", advice);
 
-    session.sessions().sign_out(user.id).await?;
+    session.sessions().sign_out_user(user.id).await?;
 
     // The form must appear even if somebody else is signed in here.
     query.again = true;

@@ -74,7 +74,7 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
             }
             let update = sqlx::query("UPDATE users SET password = ? WHERE id = 1");
             update.bind(&new_hash).execute(&users.0).await.unwrap();
-            app.sessions().sign_out(1).await.unwrap();
+            app.sessions().sign_out_user(1).await.unwrap();
             drop(pause);
         };
         let browser = app.client();

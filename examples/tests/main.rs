@@ -132,7 +132,7 @@ async fn counter_counts_the_visits_of_each_browser() {
 /// `form` names the user with the id 1, but not as the table of users spells the name.
 async fn signing_out_the_id_ends_the_session(app: TestApp, path: &str, form: &[(&str, &str)]) {
     app.client().post(path, &form).await;
-    assert_eq!(app.sessions().sign_out(1).await.unwrap(), 1);
+    assert_eq!(app.sessions().sign_out_user(1).await.unwrap(), 1);
 }
 
 /// An unknown name gets the same response as a wrong password for `name`, and the same next page.
@@ -194,7 +194,7 @@ async fn api_signs_in_the_id_however_the_name_is_typed_and_does_not_tell_which_n
         (reply.status(), reply.text().to_owned())
     };
     attempt("Alice", "wonderland").await;
-    assert_eq!(app.sessions().sign_out(1).await.unwrap(), 1);
+    assert_eq!(app.sessions().sign_out_user(1).await.unwrap(), 1);
     let wrong_password = attempt("alice", "x").await;
     assert_eq!(wrong_password.0, 401);
     assert_eq!(attempt("nobody", "x").await, wrong_password);

@@ -68,7 +68,7 @@ async fn the_owner_confirms_on_any_device_and_the_others_are_signed_out() {
 async fn an_intruder_who_was_signed_out_cannot_finish_the_change() {
     let (mut site, intruder) = Accounts::start().await;
     let link = site.approve_change(&intruder, CAROL).await;
-    site.app.sessions().sign_out(1).await.unwrap();
+    site.app.sessions().sign_out_user(1).await.unwrap();
 
     for browser in [intruder, site.app.client(), site.sign_up(BOB).await] {
         browser.post(&link, &()).await;

@@ -117,7 +117,7 @@ async fn a_deletion_needs_the_password_and_leaves_no_session_link_or_cookie() {
         let token = TokenFormat::default().decode(token.as_bytes()).unwrap();
         assert!(sessions.record_of(token.id).await.unwrap().is_none());
     }
-    assert_eq!(sessions.sign_out(1).await.unwrap(), 0);
+    assert_eq!(sessions.sign_out_user(1).await.unwrap(), 0);
 
     assert!(!site.accepts(ALICE, PASSWORD).await);
     assert_eq!(site.execute("DELETE FROM invitations").await, 0);

@@ -117,7 +117,7 @@ async fn an_answer_does_not_outlive_a_sign_out_everywhere(site: Deployment) {
     // The new cookie is never used, so the visitor's session lives on.
     browser.clone().post("/sign-in", &answer).await.assert_ok();
     let alice = site.user("alice").await;
-    site.sessions.sign_out(alice.id).await.unwrap();
+    site.sessions.sign_out_user(alice.id).await.unwrap();
 
     browser
         .post("/sign-in", &answer)

@@ -69,7 +69,7 @@ async fn user_and_cart_remain_with_either_kind_of_cookie_until_a_sign_out() {
         }
 
         let bob = after_steps(&app, "login:bob").await;
-        sessions.sign_out("bob").await.unwrap();
+        sessions.sign_out_user("bob").await.unwrap();
         assert_eq!(bob.at(&servers[0]).run("user").await, "");
     }
 }
@@ -127,7 +127,7 @@ async fn going_back_with_a_new_key_undoes_no_sign_out() {
         // Alice signs out after her session has moved. Bob's never moves.
         let (sessions, [server, _]) = after(&old, cookie).await;
         assert_eq!(alice.at(&server).run("user,logout").await, "alice");
-        sessions.sign_out("bob").await.unwrap();
+        sessions.sign_out_user("bob").await.unwrap();
 
         let builder = actix_session_0_11::SessionMiddleware::builder(old(), Key::from(&[8; 64]));
         let going_back = unbridged(builder.cookie_content_security(security).build()).await;

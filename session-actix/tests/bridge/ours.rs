@@ -18,7 +18,7 @@ async fn a_login_is_a_device_that_our_extractors_know_and_that_can_be_signed_out
     browser.run("login:alice").await;
     assert_eq!(browser.run("current,user").await, "alice,alice");
     assert_eq!(sessions.devices_of("alice").await.unwrap().len(), 1);
-    assert_eq!(sessions.sign_out("alice").await.unwrap(), 1);
+    assert_eq!(sessions.sign_out_user("alice").await.unwrap(), 1);
     assert_eq!(browser.run("user").await, "");
 }
 

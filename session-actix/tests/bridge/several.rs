@@ -46,7 +46,7 @@ async fn bridges_side_by_side_keep_their_users_apart_and_nested_ones_warn_once()
     let mut apart = browser((area("shop", &shop), area("staff", &staff))).await;
     apart.run("shop/login:alice").await;
     apart.run("staff/login:bob").await;
-    assert_eq!(staff.sign_out("bob").await.unwrap(), 1);
+    assert_eq!(staff.sign_out_user("bob").await.unwrap(), 1);
     assert_eq!(apart.run("staff/user").await, "");
     assert_eq!(apart.run("shop/user").await, "alice");
     assert_eq!(warnings(), 0);

@@ -144,7 +144,7 @@ impl Admin {
 
         let ended = self
             .sessions
-            .sign_out_everywhere(&user, None)
+            .sign_out_user_except(&user, None)
             .await?
             .into_iter()
             .map(|id| (id, Some(user.clone())))

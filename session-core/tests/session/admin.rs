@@ -26,7 +26,7 @@ async fn a_stolen_laptop_is_signed_out_and_the_phone_is_not() {
     assert_eq!(world.who(&mut laptop).await, None);
     assert_eq!(world.who(&mut phone).await.as_deref(), Some("7"));
 
-    assert_eq!(world.sessions.sign_out(7).await.unwrap(), 1);
+    assert_eq!(world.sessions.sign_out_user(7).await.unwrap(), 1);
     assert_eq!(world.who(&mut phone).await, None);
     assert!(world.sessions.devices_of("").await.is_err());
 }
@@ -37,7 +37,7 @@ async fn a_sign_out_by_an_administrator_is_reported_with_that_cause() {
     world.signed_in("alice").await;
     world.events();
     let staff = world.sessions.for_client(Client::staff("root"));
-    assert_eq!(staff.sign_out("alice").await.unwrap(), 1);
+    assert_eq!(staff.sign_out_user("alice").await.unwrap(), 1);
     assert_eq!(world.events(), [EventKind::Destroyed(EndCause::Staff)]);
 }
 

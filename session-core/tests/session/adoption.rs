@@ -160,13 +160,13 @@ async fn a_sign_out_everywhere_covers_sessions_that_have_not_moved_yet() {
         // Lets the announcement be written.
         tokio::task::yield_now().await;
         match way {
-            "everywhere" => drop(world.sessions.sign_out("alice").await.unwrap()),
+            "everywhere" => drop(world.sessions.sign_out_user("alice").await.unwrap()),
             "others" => world.sign_out_others(&mut jar).await,
             _ => drop(
                 world
                     .restarted(|it| it)
                     .sessions
-                    .sign_out("alice")
+                    .sign_out_user("alice")
                     .await
                     .unwrap(),
             ),
@@ -187,7 +187,7 @@ async fn a_sign_out_everywhere_beside_the_first_request_leaves_no_session() {
             for _ in 0..seed % 20 {
                 tokio::task::yield_now().await;
             }
-            site.world.sessions.sign_out("alice").await.unwrap();
+            site.world.sessions.sign_out_user("alice").await.unwrap();
         };
         tokio::join!(site.opens("alice/laptop"), sign_out);
         assert!(!site.opens("alice/laptop").await, "seed {seed}");
@@ -197,7 +197,7 @@ async fn a_sign_out_everywhere_beside_the_first_request_leaves_no_session() {
 #[tokio::test]
 async fn an_application_that_adopts_nothing_stores_no_notes() {
     let world = World::new();
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     assert!(!world.sessions.refuse_adoption(None).await.unwrap());
     assert!(!world.store.calls().contains(&Verb::SignIn));
 }

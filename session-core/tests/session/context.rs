@@ -255,7 +255,7 @@ async fn a_script_leaves_expired_sessions_to_the_servers() {
         .upkeep(Some(SIX_HOURS))
         .build();
 
-    script.sign_out("bob").await.unwrap();
+    script.sign_out_user("bob").await.unwrap();
     script.open(Presented::nothing()).id().await.unwrap();
     sleep(10 * MINUTE).await;
 

@@ -249,7 +249,7 @@ async fn a_ban_a_new_password_or_a_sign_out_voids_a_pending_sign_in() {
         match event {
             0 => drop(db.change("alice", |user| user.is_banned = true)),
             1 => drop(db.set_password_hash("alice", "new").await),
-            _ => drop(world.sessions.sign_out("alice").await),
+            _ => drop(world.sessions.sign_out_user("alice").await),
         }
         assert_fails!(finish(&world, &mut jar).await, Revoked);
     }

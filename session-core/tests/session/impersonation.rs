@@ -63,7 +63,7 @@ async fn impersonation_is_not_a_sign_in_of_the_user() {
 async fn impersonation_ends_with_the_impersonators_session() {
     let world = World::new();
     let mut jar = world.impersonating("bob", "alice").await;
-    world.sessions.sign_out("bob").await.unwrap();
+    world.sessions.sign_out_user("bob").await.unwrap();
     assert_eq!(world.who(&mut jar).await, None);
 
     // However long the impersonation lasts, the parent session does not end as idle, and neither
@@ -102,7 +102,7 @@ async fn a_sign_in_during_impersonation_copies_none_of_the_users_entries() {
         assert_eq!(world.read(&mut jar, "n").await, None);
         let left = world.sessions.devices_of("bob").await.unwrap();
         assert_eq!(left.len(), usize::from(user == "bob"));
-        world.sessions.sign_out("bob").await.unwrap();
+        world.sessions.sign_out_user("bob").await.unwrap();
     }
 }
 
@@ -251,7 +251,7 @@ async fn the_end_of_impersonation_is_reported_and_listed_whichever_session_ends(
     let world = World::new();
     world.impersonating("bob", "alice").await;
     world.events();
-    world.sessions.sign_out("bob").await.unwrap();
+    world.sessions.sign_out_user("bob").await.unwrap();
     let ends = [EndCause::SignOutEverywhere, EndCause::WithOuter];
     assert_eq!(world.events(), ends.map(EventKind::Destroyed));
     assert_eq!(world.sessions.count().await.unwrap(), 0);

@@ -66,7 +66,7 @@ async fn sign_out_everywhere_against_a_sign_in_in_every_order() {
                 answered_before |= sign_in.left == 0 && sign_out.left == SIGN_OUT;
                 let sessions = world.sessions.clone();
                 let start =
-                    || tokio::spawn(async move { sessions.sign_out("alice").await.unwrap() });
+                    || tokio::spawn(async move { sessions.sign_out_user("alice").await.unwrap() });
                 sign_out.step(start).await;
             } else {
                 began_after |= sign_out.left == 0 && sign_in.left == SIGN_IN;

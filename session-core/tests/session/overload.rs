@@ -36,12 +36,12 @@ async fn a_store_that_keeps_replying_late_is_overloaded() {
     assert!(health.to_string().contains("is overloaded"), "{health}");
 
     store.fail(Verb::Revoke, Fault::Refused);
-    let error = format!("{:?}", sessions.sign_out("alice").await);
+    let error = format!("{:?}", sessions.sign_out_user("alice").await);
     assert!(error.contains("store: overloaded"), "{error}");
 
     store.set_round_trip(Duration::ZERO);
     sleep(5 * SECOND).await;
-    sessions.sign_out("alice").await.unwrap();
+    sessions.sign_out_user("alice").await.unwrap();
     assert_eq!(sessions.health().await.to_string(), "ready\n");
 }
 

@@ -22,7 +22,7 @@ async fn a_flash_message_after_any_end_of_the_own_session_reaches_the_next_page(
             0 => session.sign_out().await.unwrap(),
             1 => _ = session.sign_out_everywhere().await.unwrap(),
             2 => _ = session.sign_out_device(id).await.unwrap(),
-            3 => _ = session.sessions().sign_out("alice").await.unwrap(),
+            3 => _ = session.sessions().sign_out_user("alice").await.unwrap(),
             4 => _ = session.sessions().end_session(id).await.unwrap(),
             5 => {
                 _ = session
@@ -34,7 +34,7 @@ async fn a_flash_message_after_any_end_of_the_own_session_reaches_the_next_page(
             // The sessions in the application's state.
             _ => {
                 _ = session
-                    .keep_alive_during(Box::pin(world.sessions.sign_out("alice")))
+                    .keep_alive_during(Box::pin(world.sessions.sign_out_user("alice")))
                     .await
                     .unwrap();
             }
@@ -61,7 +61,7 @@ async fn an_impersonation_is_left_with_its_parent_and_not_with_its_user() {
     world.act_as(&mut jar, "alice").await;
     let session = world.request(&jar);
     for (user, expected) in [("alice", Some("alice")), ("bob", None)] {
-        assert_eq!(session.sessions().sign_out(user).await.unwrap(), 1);
+        assert_eq!(session.sessions().sign_out_user(user).await.unwrap(), 1);
         assert_eq!(session.subject().await.unwrap().as_deref(), expected);
     }
 }

@@ -119,7 +119,7 @@ async fn a_handler_that_signs_its_user_out_and_in_again_can_run_twice() {
             if has_noticed_the_end {
                 let _ = session.update("n", |_: Option<u32>| 1).await;
             }
-            session.sessions().sign_out("alice").await.unwrap();
+            session.sessions().sign_out_user("alice").await.unwrap();
             session.sign_in_as(&alice).await.unwrap();
             world.answer(&session, &mut jar).await;
         }
@@ -132,9 +132,9 @@ async fn a_handler_that_signs_its_user_out_and_in_again_can_run_twice() {
 async fn a_handler_that_signs_another_user_out_has_not_left_its_session() {
     let (world, _) = World::with_users();
     let (session, alice) = let_in(&world, &world.signed_in("alice").await).await;
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
 
-    session.sessions().sign_out("bob").await.unwrap();
+    session.sessions().sign_out_user("bob").await.unwrap();
 
     assert_fails!(session.sign_in_as(&alice).await, Revoked);
 }
@@ -234,7 +234,7 @@ async fn a_route_with_a_ticket_does_not_outrun_a_reset() {
     let (stolen, _) = let_in(&world, &world.signed_in("alice").await).await;
 
     db.set_password_hash("alice", "new").await.unwrap();
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
 
     let sign_in = world.sign_in_as("alice").await;
     assert_fails!(stolen.sign_in(sign_in).await, Revoked);

@@ -220,7 +220,7 @@ async fn a_stale_ticket_signs_nobody_in() {
 async fn a_sign_in_that_began_before_a_revoke_is_refused() {
     let world = World::new();
     let ticket = world.sign_in_as("alice").await;
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     let session = world.request(&Jar::default());
     assert_fails!(session.sign_in(ticket).await, Revoked);
     world.sign_in_on(&session, "alice").await;

@@ -71,7 +71,7 @@ async fn a_stolen_session_does_not_outrun_a_sign_out_by_signing_in_again() {
         let stolen = world.signed_in("alice").await;
         let switch = begin_switch(&world, &stolen).await;
 
-        world.sessions.sign_out("alice").await.unwrap();
+        world.sessions.sign_out_user("alice").await.unwrap();
         world.pass(seconds);
 
         assert_fails!(switch.await, Revoked);
@@ -103,7 +103,7 @@ async fn nor_does_a_request_that_has_noticed_the_end_of_its_session() {
     let session = world.request(&world.signed_in("alice").await);
     let user: User = session.user().await.unwrap().unwrap();
 
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     session.insert("team", &2).await.unwrap();
     assert_fails!(session.save().await, Ended);
 
@@ -138,7 +138,7 @@ async fn a_session_that_has_expired_or_had_ended_prevents_no_sign_in() {
     switch.await.unwrap();
 
     world.sign_in(&mut jar, "alice").await;
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     let session = world.request(&jar);
     assert_eq!(session.subject().await.unwrap(), None);
     session.sign_in_as(&User::new("alice")).await.unwrap();
@@ -166,7 +166,7 @@ async fn a_handler_can_sign_its_user_out_everywhere_and_in_again() {
 
     let reset = async |session: &SessionHandle| {
         let user: User = session.user().await.unwrap().unwrap();
-        session.sessions().sign_out("alice").await.unwrap();
+        session.sessions().sign_out_user("alice").await.unwrap();
         session.sign_in_as(&user).await.unwrap();
     };
     world.handle(&mut jar, reset).await;

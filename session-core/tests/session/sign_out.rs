@@ -141,7 +141,7 @@ async fn ended_resolves_when_the_session_is_ended_elsewhere() {
     tokio::task::yield_now().await;
     assert!(!ended.is_finished());
 
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     tokio::time::timeout(Duration::from_secs(10), ended)
         .await
         .unwrap()

@@ -277,6 +277,6 @@ async fn the_wait_for_a_permit_delays_no_sign_out() {
     crowd.connect(Talk::Push, SECOND).await;
     sleep(3 * SECOND).await;
 
-    crowd.world.sessions.sign_out("alice").await.unwrap();
+    crowd.world.sessions.sign_out_user("alice").await.unwrap();
     timeout(2 * SECOND, crowd.sockets.join_all()).await.unwrap();
 }

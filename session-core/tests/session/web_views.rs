@@ -166,7 +166,7 @@ async fn a_token_of_a_web_view_ends_with_the_phone() {
     assert_eq!(by_token().await.unwrap().as_deref(), Some("alice"));
     // Without the list, the sign-out does not know of the web view, whose record stays.
     world.store.fail_all(&[Verb::SessionsOf], Fault::Refused);
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     assert!(world.sessions.record_of(id).await.unwrap().is_none());
     assert_eq!(by_token().await.unwrap(), None);
     assert_eq!(world.who(&mut phone).await, None);

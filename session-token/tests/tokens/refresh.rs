@@ -293,7 +293,7 @@ async fn no_refresh_outlives_a_sign_out() {
     let refreshing = tokio::spawn(async move { tokens.refresh(&token).await });
     pause.arrival().await;
     let sessions = world.tokens.sessions();
-    sessions.sign_out_everywhere(&alice, None).await.unwrap();
+    sessions.sign_out_user_except(&alice, None).await.unwrap();
     pause.let_go();
     pause.arrival().await;
     pause.let_go();

@@ -93,7 +93,7 @@ async fn user_and_cart_remain_with_every_kind_of_cookie_until_a_sign_out() {
         assert_eq!(alice.at(&servers[1]).run("user,get:cart").await, "");
 
         let bob = after_steps(&app, "login:bob").await;
-        sessions.sign_out("bob").await.unwrap();
+        sessions.sign_out_user("bob").await.unwrap();
         assert_eq!(bob.at(&servers[0]).run("user").await, "");
     }
 }
@@ -161,7 +161,7 @@ async fn going_back_with_an_empty_store_or_a_new_key_undoes_no_sign_out() {
         // Alice signs out after her session has moved. Bob's never moves.
         let (sessions, [server, _]) = after(&old, &cookie);
         assert_eq!(alice.at(&server).run("user,logout").await, "alice");
-        sessions.sign_out("bob").await.unwrap();
+        sessions.sign_out_user("bob").await.unwrap();
 
         for (copy, user) in [(alice, "alice"), (bob, "bob")] {
             // The reason for the guide's step: the legacy store has heard of neither sign-out.

@@ -29,7 +29,7 @@ async fn a_login_is_a_device_that_can_be_signed_out() {
 
     browser.run("login:bob").await;
     assert!(sessions.devices_of("alice").await.unwrap().is_empty());
-    assert_eq!(sessions.sign_out("bob").await.unwrap(), 1);
+    assert_eq!(sessions.sign_out_user("bob").await.unwrap(), 1);
     assert_eq!(browser.status("/protected").await, 401);
 }
 
@@ -42,7 +42,7 @@ async fn a_long_id_is_signed_out_by_its_hash_which_nobody_else_can_take() {
             .run(&format!("login:{id}"))
             .await;
     }
-    assert_eq!(sessions.sign_out(hash).await.unwrap(), 1);
+    assert_eq!(sessions.sign_out_user(hash).await.unwrap(), 1);
 }
 
 #[tokio::test]

@@ -104,7 +104,7 @@ async fn it_is_switched_on_and_its_key_replaced_while_people_are_signed_in() {
     let last = Sessions::new(builder(&source, NEW).build());
     let session = last.open(last.read([cookie.as_bytes()]));
     assert_eq!(session.subject().await.unwrap().as_deref(), Some("bob"));
-    assert_eq!(last.sign_out("bob").await.unwrap(), 1);
+    assert_eq!(last.sign_out_user("bob").await.unwrap(), 1);
 }
 
 /// SECURITY 104.
@@ -178,7 +178,7 @@ async fn assert_refused(store: impl SessionStore, cookie: &str) {
     let sessions = Sessions::new(store);
     let session = sessions.open(sessions.read([cookie.as_bytes()]));
     assert!(session.subject().await.is_err());
-    assert!(sessions.sign_out("alice").await.is_err());
+    assert!(sessions.sign_out_user("alice").await.is_err());
     assert!(sessions.devices_of("alice").await.is_err());
     assert!(sessions.begin_sign_in("alice").await.is_err());
     let health = sessions.health().await;
@@ -252,7 +252,7 @@ async fn sessions_can_be_signed_out_after_hiding_users_is_switched_on_or_off() {
         }
         assert_eq!(visit(server(!hid_before), &cookie).await, alice());
         let after = Sessions::new(server(!hid_before));
-        assert_eq!(after.sign_out("alice").await.unwrap(), 1);
+        assert_eq!(after.sign_out_user("alice").await.unwrap(), 1);
         assert_eq!(visit(server(hid_before), &cookie).await, None);
     }
 }

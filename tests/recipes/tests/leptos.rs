@@ -140,7 +140,7 @@ async fn every_page_shows_the_user(app: &TestApp) {
 async fn saving_after_a_sign_out_elsewhere_leads_to_the_sign_in(world: &World, app: &TestApp) {
     let alice = app.signed_in("alice").await;
     alice.visit("/account").await;
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
 
     let saved = call(&alice, SaveNote::PATH, "text=tea").await;
     assert_error(saved, 401, "SignedOut");

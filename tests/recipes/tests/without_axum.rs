@@ -169,7 +169,7 @@ mod on_salvo {
         async fn handle(&self, request: &mut Request) -> StatusCode {
             let session = request.extensions().get::<SessionHandle>().unwrap();
             let user = session.subject().await.unwrap().unwrap();
-            self.0.sign_out(user).await.unwrap();
+            self.0.sign_out_user(user).await.unwrap();
             session.insert("n", &1).await.unwrap();
             StatusCode::OK
         }

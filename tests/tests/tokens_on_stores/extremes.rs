@@ -77,7 +77,7 @@ async fn serves_a_user(store: SharedStore) {
 
     // The sign-out must be remembered for as long as an earlier ticket is valid.
     let earlier = sessions.begin_sign_in("alice").await.unwrap();
-    sessions.sign_out("alice").await.unwrap();
+    sessions.sign_out_user("alice").await.unwrap();
     if let Some(purge) = store.abilities().purge {
         assert!(purge.purge_expired(0).await.unwrap().is_empty());
         purge.purge_expired(usize::MAX).await.unwrap();

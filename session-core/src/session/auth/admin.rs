@@ -101,7 +101,7 @@ impl Sessions {
 
     /// Signs a user out on all devices, refuses every sign-in of this user that is in progress, and
     /// returns the number of sessions that ended. To spare one of them, use
-    /// [`sign_out_everywhere`](Self::sign_out_everywhere).
+    /// [`sign_out_user_except`](Self::sign_out_user_except).
     ///
     /// `user` is the id that [`begin_sign_in`](Self::begin_sign_in) was given. When a password
     /// changes, store the new hash first, and then call this.
@@ -109,7 +109,7 @@ impl Sessions {
     /// ```
     /// # test_example::alice(async |session| {
     /// # let sessions = session.sessions();
-    /// let ended = sessions.sign_out("alice").await?;
+    /// let ended = sessions.sign_out_user("alice").await?;
     /// println!("{ended} sessions of alice ended");
     /// assert!(sessions.devices_of("alice").await?.is_empty());
     /// # Ok(()) });
@@ -118,15 +118,26 @@ impl Sessions {
     /// # Errors
     ///
     /// [`SessionError::Name`]; the store's failure: calling again is safe.
-    pub async fn sign_out(&self, user: impl fmt::Display) -> Result<usize, SessionError> {
+    pub async fn sign_out_user(&self, user: impl fmt::Display) -> Result<usize, SessionError> {
         let subject = Subject::new(user.to_string())?;
-        Ok(self.sign_out_everywhere(&subject, None).await?.len())
+        Ok(self.sign_out_user_except(&subject, None).await?.len())
+    }
+
+    /// The former name of [`sign_out_user`](Self::sign_out_user).
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::sign_out_user`].
+    #[doc(hidden)]
+    pub async fn sign_out(&self, user: impl fmt::Display) -> Result<usize, SessionError> {
+        self.sign_out_user(user).await
     }
 
     /// Ends all sessions of a subject except `except`, and refuses every sign-in of the subject
     /// that is in progress. Call this when a password changes or an account is closed.
     ///
-    /// Prefer `Sessions::sign_out`, unless you need `except` or the ids of the ended sessions.
+    /// Prefer [`sign_out_user`](Self::sign_out_user), unless you need `except` or the ids of the
+    /// ended sessions.
     ///
     /// Copies of the excepted session's cookie stay valid. To make them worthless, use
     /// [`SessionHandle::sign_out_others`](crate::SessionHandle::sign_out_others).
@@ -137,7 +148,7 @@ impl Sessions {
     /// # let sessions = session.sessions();
     /// # let phone = test_example::sign_in(sessions, "alice").await?;
     /// let alice = Subject::new("alice")?;
-    /// let ended = sessions.sign_out_everywhere(&alice, session.id().await?).await?;
+    /// let ended = sessions.sign_out_user_except(&alice, session.id().await?).await?;
     /// assert_eq!(ended, [phone.id().await?.ok_or("no session")?]);
     /// # Ok(()) });
     /// ```
@@ -147,7 +158,7 @@ impl Sessions {
     /// `Unavailable`. Some sessions may then still be live; calling again is safe. `Config` if
     /// encryption hides the user's sessions from this server.
     #[doc(alias = "revoke_all")]
-    pub async fn sign_out_everywhere(
+    pub async fn sign_out_user_except(
         &self,
         subject: &Subject,
         except: Option<SessionId>,
@@ -157,6 +168,20 @@ impl Sessions {
         let ended = self.revoke(subject, except).await?;
         own.leave_if_of(subject, except);
         Ok(ended)
+    }
+
+    /// The former name of [`sign_out_user_except`](Self::sign_out_user_except).
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::sign_out_user_except`].
+    #[doc(hidden)]
+    pub async fn sign_out_everywhere(
+        &self,
+        subject: &Subject,
+        except: Option<SessionId>,
+    ) -> Result<Vec<SessionId>, StoreError> {
+        self.sign_out_user_except(subject, except).await
     }
 
     /// Ends a session, whoever it belongs to, even if it cannot be read. Returns `false` if it was

@@ -294,7 +294,7 @@ impl World {
             .collect();
         let (is_confirmed, holders) = self.request(machine, |sessions| async move {
             let is_confirmed = if is_everywhere {
-                sessions.sign_out_everywhere(&subject, None).await.is_ok()
+                sessions.sign_out_user_except(&subject, None).await.is_ok()
             } else {
                 credential.sign_out(&sessions).await
             };

@@ -60,7 +60,7 @@ async fn people_of_the_staff_act_as_a_user_until_they_go_back_or_are_signed_out(
     expect_eq!(copy.identities(&there).await.unwrap(), None);
 
     browser.request(&there, act).await.unwrap();
-    expect_eq!(here.sign_out(&bob).await.unwrap(), 1);
+    expect_eq!(here.sign_out_user(&bob).await.unwrap(), 1);
     expect_eq!(browser.identities(&there).await.unwrap(), None);
 }
 
@@ -103,7 +103,7 @@ async fn people_open_one_web_view_by_a_code_and_it_ends_with_their_phone(given: 
         "the browsers that are signed in, after {opened:?}"
     );
 
-    expect_eq!(here.sign_out(&dora).await.unwrap(), 1);
+    expect_eq!(here.sign_out_user(&dora).await.unwrap(), 1);
     expect_eq!(signed_in[0].identities(there).await.unwrap(), None);
 }
 

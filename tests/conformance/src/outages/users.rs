@@ -179,7 +179,7 @@ impl LeavingUser {
             }
             // A real request loads its session first, too.
             session.subject().await?;
-            sessions.sign_out_everywhere(&self.user, None).await?;
+            sessions.sign_out_user_except(&self.user, None).await?;
             Ok(())
         };
 

@@ -81,7 +81,7 @@ async fn after_a_sign_out_the_former_cookie_opens_nothing(given: Given) {
     world.pass(3_600);
     assert_eq!(world.visit("/me", LAPTOP).await.status(), 401);
 
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     world.pass(3_600);
     assert_eq!(world.visit("/me", PHONE).await.status(), 401);
 }
@@ -110,7 +110,7 @@ async fn a_former_cookie_with_the_name_of_ours_is_replaced(given: Given) {
     assert_eq!(set_cookies(&second), [""; 0]);
     assert_eq!(text(second).await, "alice");
     // The hook would fail if it were asked about our token.
-    world.sessions.sign_out("alice").await.unwrap();
+    world.sessions.sign_out_user("alice").await.unwrap();
     assert_eq!(world.visit("/me", &ours).await.status(), 401);
 }
 

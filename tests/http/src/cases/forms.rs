@@ -58,7 +58,7 @@ async fn a_reset_can_write_after_it_has_signed_its_own_browser_out(given: Given)
     let (alice, of_state) = (world.signed_in("alice").await, world.sessions.clone());
     let response = world.play(with(post("/"), &alice), async move |session| {
         session.subject().await?;
-        of_state.sign_out("alice").await?;
+        of_state.sign_out_user("alice").await?;
         insert_1(session).await
     });
     let visitor = cookie(&response.await).unwrap();

@@ -226,7 +226,7 @@ async fn a_cookie_that_is_set_while_all_are_signed_out_works_exactly_if_it_is_li
             }
         }
         usable_and_listed(&world, &cookies).await;
-        world.sessions.sign_out("alice").await.unwrap();
+        world.sessions.sign_out_user("alice").await.unwrap();
     }
 }
 

@@ -244,7 +244,7 @@ async fn one_call_ends_the_links_of_a_user_and_purpose_and_a_sign_out_ends_none(
         alice.email.clear();
 
         session.sessions().end_links(RESET, &alice).await?;
-        session.sessions().sign_out("alice").await?;
+        session.sessions().sign_out_user("alice").await?;
         Ok(StatusCode::OK)
     });
     assert_eq!(ended.await.status(), 200);

@@ -144,7 +144,7 @@ impl Context {
             Action::SignOutEverywhereAndIn => {
                 let row = self.signed_in(session).await?;
                 sleep(HASHING).await;
-                session.sessions().sign_out(row.user).await?;
+                session.sessions().sign_out_user(row.user).await?;
                 self.log.lock().has_ended_sessions = true;
                 self.sign_in(session, row).await
             }

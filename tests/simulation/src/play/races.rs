@@ -70,7 +70,7 @@ impl Player<'_> {
             sleep(Duration::from_millis(seed.into())).await;
             match id {
                 Some(id) => server.end_session(id).await.map(drop),
-                None => server.sign_out(user).await.map(drop),
+                None => server.sign_out_user(user).await.map(drop),
             }
         });
         let racer = Racer {

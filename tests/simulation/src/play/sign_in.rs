@@ -170,7 +170,7 @@ impl Player<'_> {
                 let (exchange, response) = join(signing_in, self.post_logout(claims)).await;
                 (exchange, self.outcome(&response)?)
             }
-            None => match join(signing_in, self.server.sessions.sign_out(user)).await {
+            None => match join(signing_in, self.server.sessions.sign_out_user(user)).await {
                 (exchange, Ok(_)) => (exchange, Outcome::Done),
                 (exchange, Err(error)) => (exchange, self.failed(&error)?),
             },
