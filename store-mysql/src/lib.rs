@@ -20,7 +20,7 @@
 //! clock**. An acknowledged change is as durable as the server's commits: with
 //! `innodb_flush_log_at_trx_commit = 1`, the default, it survives a power cut.
 //!
-//! Every call ends within the [timeout](MySqlStoreBuilder::time_limit). If the reply to a
+//! Every call ends within the [timeout](MySqlStoreBuilder::timeout). If the reply to a
 //! change is lost, its outcome is [`Unknown`](session_core::store::Applied::Unknown), and it is
 //! never sent again.
 //!

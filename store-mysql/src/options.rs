@@ -37,7 +37,7 @@ const MAX_CLIENT_WAIT_SECS: u64 = 120;
 /// # async fn start() -> Result<(), session_core::StoreError> {
 /// let builder = MySqlStore::builder("mysql://app@db.example/app")
 ///     .connections(20)
-///     .time_limit(Duration::from_secs(2));
+///     .timeout(Duration::from_secs(2));
 /// builder.migrate().await?;
 /// let store = builder.connect().await?;
 /// # Ok(())
@@ -132,10 +132,15 @@ impl MySqlStoreBuilder {
     /// `Unavailable`. If an application server vanishes in a transaction, the database releases its
     /// locks after the same time. Keep it at 2 seconds or more: a change may wait one second for a
     /// lock that another change of its batch needs, or two if the timeout is at least 5 seconds.
-    #[doc(alias = "timeout")]
-    pub const fn time_limit(mut self, limit: Duration) -> Self {
-        self.facts.time_limit = limit;
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.facts.time_limit = timeout;
         self
+    }
+
+    /// The former name of [`timeout`](Self::timeout).
+    #[doc(hidden)]
+    pub const fn time_limit(self, timeout: Duration) -> Self {
+        self.timeout(timeout)
     }
 
     /// Turns off the feed, which polls the server for ended sessions. A cache in front of the
@@ -162,7 +167,7 @@ impl MySqlStoreBuilder {
     }
 
     /// Creates the tables, or updates them to this version of the store. Several servers may call
-    /// this at the same time. The login may take 60 s, or the [timeout](Self::time_limit) if that
+    /// this at the same time. The login may take 60 s, or the [timeout](Self::timeout) if that
     /// is longer, and the migration five minutes. If the tables are complete, it only reads.
     ///
     /// # Errors

@@ -37,7 +37,7 @@ async fn cluster() -> ([MySqlServer; 3], Vec<MySqlStore>) {
 
 async fn connect(node: &MySqlServer, timeout: Duration) -> MySqlStore {
     let builder = MySqlStore::builder(node.url().replace("root", "app"));
-    builder.time_limit(timeout).connect().await.unwrap()
+    builder.timeout(timeout).connect().await.unwrap()
 }
 
 async fn run(node: &MySqlServer, statements: &'static str) {
@@ -128,7 +128,7 @@ async fn a_partitioned_node_answers_with_an_error_and_never_with_an_ended_sessio
 /// Starts two nodes of Galera, and a store on the second, which goes on without the first.
 async fn galera() -> (MySqlServer, MySqlServer, MySqlStore) {
     let [first, second] = MySqlServer::galera(&["innodb-flush-log-at-trx-commit=2"]);
-    let builder = MySqlStore::builder(second.url()).time_limit(TIME_LIMIT);
+    let builder = MySqlStore::builder(second.url()).timeout(TIME_LIMIT);
     builder.migrate().await.unwrap();
     let store = builder.connect().await.unwrap();
     (first, second, store)
@@ -137,7 +137,7 @@ async fn galera() -> (MySqlServer, MySqlServer, MySqlStore) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_restarts_without_galera_is_refused_until_it_has_left_for_good() {
     let (mut node, _other, on_other) = galera().await;
-    let builder = MySqlStore::builder(node.url()).time_limit(TIME_LIMIT);
+    let builder = MySqlStore::builder(node.url()).timeout(TIME_LIMIT);
     let store = builder.connect().await.unwrap();
     let (ended, kept) = (visitor(&store).await, visitor(&store).await);
     // A kill must not lose the sessions.
@@ -166,7 +166,7 @@ async fn a_lagging_node_is_not_read_behind_a_proxy_that_drops_expressions() {
     let proxy = rewrite(node.port(), "@@wsrep_sync_wait", "0 #").await;
     let url = format!("mysql://root@127.0.0.1:{proxy}/app?ssl-mode=DISABLED");
     let id = visitor(&on_other).await;
-    let connect = async || MySqlStore::builder(&*url).time_limit(SHORT).connect().await;
+    let connect = async || MySqlStore::builder(&*url).timeout(SHORT).connect().await;
     let store = after_outage(connect).await.unwrap();
     let is_live = async || {
         let loaded = store.load(id, Freshness::Source).await;

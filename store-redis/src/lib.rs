@@ -35,7 +35,7 @@
 //! Only `delete_many` sends a script with keys of several slots, and never to a cluster. If a proxy
 //! refuses that script, the sessions are ended one by one.
 //!
-//! Every call ends within the [timeout](RedisStoreBuilder::time_limit). A command that may have
+//! Every call ends within the [timeout](RedisStoreBuilder::timeout). A command that may have
 //! been executed is never sent again: if its reply is lost, the call fails with `Unavailable`, and
 //! its outcome is [`Unknown`](session_core::store::Applied::Unknown).
 //!

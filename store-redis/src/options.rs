@@ -51,7 +51,7 @@ use crate::store::RedisStore;
 /// let store = RedisStore::builder("rediss://app@sessions.example/0")
 ///     .password("correct horse battery staple")
 ///     .prefix("shop:")
-///     .time_limit(Duration::from_secs(2))
+///     .timeout(Duration::from_secs(2))
 ///     .connect()
 ///     .await?;
 /// # Ok(())
@@ -229,10 +229,15 @@ impl RedisStoreBuilder {
 
     /// Sets the timeout of every call, and of connecting, 3 seconds by default. Choose a time that
     /// users are willing to wait, and that is longer than usual pauses of the server.
-    #[doc(alias = "timeout")]
-    pub const fn time_limit(mut self, limit: Duration) -> Self {
-        self.facts.time_limit = limit;
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
+        self.facts.time_limit = timeout;
         self
+    }
+
+    /// The former name of [`timeout`](Self::timeout).
+    #[doc(hidden)]
+    pub const fn time_limit(self, timeout: Duration) -> Self {
+        self.timeout(timeout)
     }
 
     /// Waits until this many replicas have received a change (`WAIT`), 0 by default. If too few of

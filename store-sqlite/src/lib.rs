@@ -61,7 +61,7 @@
 //! The errors are [`Full`](session_core::ErrorKind::Full) for a full disk,
 //! [`Config`](session_core::ErrorKind::Config) for a file that cannot be written, and
 //! [`Unavailable`](session_core::ErrorKind::Unavailable) for a file that another process has locked
-//! for longer than the [timeout](SqliteStoreBuilder::time_limit). A damaged file is `Unavailable`
+//! for longer than the [timeout](SqliteStoreBuilder::timeout). A damaged file is `Unavailable`
 //! too, or [`Corrupt`](session_core::ErrorKind::Corrupt) if that shows when it is opened.
 //!
 //! # Tables

@@ -27,7 +27,7 @@ use crate::store::{NAME, Shared, SqliteStore};
 /// use store_sqlite::SqliteStore;
 ///
 /// let store = SqliteStore::builder(":memory:")
-///     .time_limit(Duration::from_secs(2))
+///     .timeout(Duration::from_secs(2))
 ///     .open()
 ///     .await?;
 /// # Ok::<(), session_core::StoreError>(())
@@ -76,10 +76,16 @@ impl SqliteStoreBuilder {
 
     /// Sets the timeout: every call returns a result or `Unavailable` within it. The default is 5
     /// seconds. This is also the time for which a call waits while another process holds the file.
-    #[doc(alias("timeout", "busy_timeout"))]
-    pub const fn time_limit(mut self, timeout: Duration) -> Self {
+    #[doc(alias = "busy_timeout")]
+    pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.facts.time_limit = timeout;
         self
+    }
+
+    /// The former name of [`timeout`](Self::timeout).
+    #[doc(hidden)]
+    pub const fn time_limit(self, timeout: Duration) -> Self {
+        self.timeout(timeout)
     }
 
     /// Sets the limits for batching: changes that arrive at the same time are sent as one

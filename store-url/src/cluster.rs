@@ -47,7 +47,7 @@ pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
         builder = builder.node(name);
     }
     if let Some(limit) = address.timeout {
-        builder = builder.time_limit(limit);
+        builder = builder.timeout(limit);
     }
     if let Some(wait) = address.wait {
         builder = builder.bootstrap_wait(wait);

@@ -57,7 +57,7 @@
 //! | | `node=NAME` | the node's name, by default its address |
 //! | | `advertise=203.0.113.7:7001` | the address at which other nodes reach this one, behind address translation. The node may then listen on `0.0.0.0` |
 //! | | `ack=local`, `one` or `all` | the number of other nodes that must have a write. Without it, a write needs one, and waits briefly for all: see `acknowledge` of its builder |
-//! | | `limit=1s`, `wait=5s`, `expect=2`, `memory=200MiB` | `time_limit`, `bootstrap_wait`, `expected_nodes` and `max_bytes` of its builder |
+//! | | `limit=1s`, `wait=5s`, `expect=2`, `memory=200MiB` | `timeout`, `bootstrap_wait`, `expected_nodes` and `max_bytes` of its builder |
 //! | | `forget_after=10m` | the time after which a lost node is no longer waited for |
 //!
 //! A `DATABASE_URL` may also have options that concern only the application's own client, such as

@@ -29,7 +29,7 @@ fn apply_option(
     Ok(match name.as_str() {
         "table_prefix" => builder.table_prefix(value),
         "connections" => builder.connections(number(name, value)?),
-        "limit" => builder.time_limit(duration(name, value)?),
+        "limit" => builder.timeout(duration(name, value)?),
         "feed" if either(name, value, ["off", "on"])? => builder.without_feed(),
         // `feed=on`, the default.
         _ => builder,

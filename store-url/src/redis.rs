@@ -81,7 +81,7 @@ fn apply_option(
 ) -> Result<RedisStoreBuilder, String> {
     Ok(match name.as_str() {
         "prefix" => builder.prefix(value),
-        "limit" => builder.time_limit(duration(name, value)?),
+        "limit" => builder.timeout(duration(name, value)?),
         "feed" if either(name, value, ["off", "on"])? => builder.without_feed(),
         "replicas_ack" => {
             let wrong = |_| invalid(name, value, "a number");

@@ -78,12 +78,12 @@ async fn open(place: &str) -> SharedStore {
         Some((url, prefix)) => {
             let builder = MySqlStore::builder(url)
                 .table_prefix(prefix)
-                .time_limit(TIME_LIMIT);
+                .timeout(TIME_LIMIT);
             builder.migrate().await.expect("the tables");
             Arc::new(builder.connect().await.expect("a store"))
         }
         None => {
-            let builder = SqliteStore::builder(place).time_limit(TIME_LIMIT);
+            let builder = SqliteStore::builder(place).timeout(TIME_LIMIT);
             Arc::new(builder.open().await.expect("a store"))
         }
     }

@@ -120,7 +120,7 @@ fn a_guard_is_kept_to_the_end_and_dropped_within_the_runtime() {
 #[test]
 fn a_case_over_its_timeout_fails() {
     let (_, suite) = counting();
-    let suite = suite.time_limit(Duration::ZERO);
+    let suite = suite.timeout(Duration::ZERO);
     let outcome = suite.run_case("clause_08_a_session_expires_by_a_clock_that_runs");
     assert!(matches!(outcome, Outcome::Failed(_)), "{outcome:?}");
 }

@@ -59,7 +59,7 @@ impl Ours {
             .seeds(setup.joins.iter().map(String::as_str))
             .credentials(Credentials::pem(authority, chain, key))
             .acknowledge_ends(ack)
-            .time_limit(LIMIT)
+            .timeout(LIMIT)
             .bootstrap_wait(LIMIT);
         if !setup.by_default {
             builder = builder.acknowledge(ack);

@@ -56,7 +56,7 @@ async fn assert_few_commits(sessions: &Sessions, commits: impl AsyncFn() -> usiz
 #[tokio::test(flavor = "multi_thread")]
 async fn postgres_ends_and_purges_in_pages() {
     let server = PostgresServer::start(&["fsync=off", "autovacuum=off"]);
-    let builder = PostgresStore::builder(server.url()).time_limit(TIMEOUT);
+    let builder = PostgresStore::builder(server.url()).timeout(TIMEOUT);
     builder.migrate().await.unwrap();
     let sessions = filled(builder.connect().await.unwrap()).await;
     let pool = PgPool::connect(&server.url()).await.unwrap();
@@ -87,7 +87,7 @@ async fn postgres_ends_and_purges_in_pages() {
 #[tokio::test(flavor = "multi_thread")]
 async fn mysql_ends_and_purges_in_pages() {
     let server = MySqlServer::start(&["innodb-flush-log-at-trx-commit=2"]);
-    let builder = MySqlStore::builder(server.url()).time_limit(TIMEOUT);
+    let builder = MySqlStore::builder(server.url()).timeout(TIMEOUT);
     builder.migrate().await.unwrap();
     let sessions = filled(builder.connect().await.unwrap()).await;
     let pool = MySqlPool::connect_lazy(&server.url()).unwrap();
@@ -109,7 +109,7 @@ async fn mysql_ends_and_purges_in_pages() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sqlite_ends_in_pages() {
     let folder = tempfile::tempdir().unwrap();
-    let builder = SqliteStore::builder(folder.path().join("a.db")).time_limit(TIMEOUT);
+    let builder = SqliteStore::builder(folder.path().join("a.db")).timeout(TIMEOUT);
     let clock = Ticking(SystemClock.now(), AtomicU64::new(0));
     let sessions = filled(builder.clock(clock).open().await.unwrap()).await;
     let all: Vec<_> = sessions.all().try_collect().await.unwrap();

@@ -91,7 +91,7 @@ async fn in_a_cluster_of_two() {
     let node = async |seeds: Vec<String>| {
         let node = ClusterStore::builder("shop")
             .listen("127.0.0.1:0")
-            .time_limit(Duration::from_secs(60))
+            .timeout(Duration::from_secs(60))
             .insecure_plaintext()
             .seeds(seeds.iter().map(String::as_str))
             .start()

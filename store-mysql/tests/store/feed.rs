@@ -15,7 +15,7 @@ use crate::support::{builder, open, run, try_open};
 #[tokio::test(flavor = "multi_thread")]
 async fn an_end_that_is_committed_late_is_reported_once() {
     let server = MySqlServer::start(&[]);
-    let builder = builder(&server, "root").time_limit(Duration::from_secs(10));
+    let builder = builder(&server, "root").timeout(Duration::from_secs(10));
     let store = try_open(builder).await.unwrap();
     let watch = store.abilities().watch.unwrap();
     let mut feed = watch.watch();

@@ -15,7 +15,7 @@ async fn rewriting(server: &MySqlServer, old: &'static str, new: &str) -> MySqlS
     MySqlStore::builder(format!(
         "mysql://root@127.0.0.1:{port}/app?ssl-mode=DISABLED"
     ))
-    .time_limit(TIME_LIMIT)
+    .timeout(TIME_LIMIT)
 }
 
 /// Since MariaDB 12 (MDEV-36425), `@@read_only` is a word. As a number, each of them is 0.

@@ -17,7 +17,7 @@ async fn the_default_login_works_without_tls_after_a_restart() {
     )
     .await;
     let url = server.url().replace("root", "app:secret") + "?ssl-mode=DISABLED";
-    let store = try_open(MySqlStore::builder(url).time_limit(TIME_LIMIT))
+    let store = try_open(MySqlStore::builder(url).timeout(TIME_LIMIT))
         .await
         .unwrap();
     let id = visitor(&store, HOUR).await;

@@ -21,7 +21,7 @@ pub(crate) async fn open(server: &MySqlServer) -> MySqlStore {
 
 /// The options of a store with this login: `user` or `user:password`.
 pub(crate) fn builder(server: &MySqlServer, login: &str) -> MySqlStoreBuilder {
-    MySqlStore::builder(server.url().replace("root", login)).time_limit(TIME_LIMIT)
+    MySqlStore::builder(server.url().replace("root", login)).timeout(TIME_LIMIT)
 }
 
 pub(crate) async fn try_open(builder: MySqlStoreBuilder) -> Result<MySqlStore, StoreError> {

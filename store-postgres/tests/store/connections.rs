@@ -180,7 +180,7 @@ async fn a_store_that_gets_only_one_connection_reports_the_refusal_of_the_second
     let builder = schema.builder_at(schema.login(USE_TABLES).await);
     schema.run("ALTER ROLE {role} CONNECTION LIMIT 1").await;
 
-    let builder = builder.time_limit(Duration::from_secs(5));
+    let builder = builder.timeout(Duration::from_secs(5));
     let error = builder.connect().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(format!("{error:?}").contains("too many"), "{error:?}");
@@ -237,7 +237,7 @@ async fn cancelled_calls_leave_the_connections_usable() {
     let example = third_party_store::postgres::open(pool).await.unwrap();
     for store in [
         Arc::new(ours.store().await) as SharedStore,
-        Arc::new(example.time_limit(TIME_LIMIT)),
+        Arc::new(example.timeout(TIME_LIMIT)),
     ] {
         let alice = Subject::new("alice").unwrap();
         for polls in 0..200 {

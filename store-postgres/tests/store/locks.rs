@@ -163,7 +163,7 @@ async fn a_locked_row_ends_in_time_with_what_is_known_and_reads_go_on() {
     let schema = Schema::new();
     let other = schema.store().await;
     join_all([Some(touch()), Some(edit()), None].map(async |change| {
-        let builder = schema.builder().time_limit(Duration::from_secs(10));
+        let builder = schema.builder().timeout(Duration::from_secs(10));
         let store = builder.connections(1).connect().await.unwrap();
         let id = visitor(&other).await;
         let mut holder = schema.holder(id).await;

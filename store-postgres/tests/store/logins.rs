@@ -23,7 +23,7 @@ async fn an_overdue_connection_still_joins_the_pool() {
     });
     builder.migrate().await.unwrap();
     let store = builder
-        .time_limit(TIMEOUT)
+        .timeout(TIMEOUT)
         .without_feed()
         .connect()
         .await
@@ -74,7 +74,7 @@ async fn an_authority_that_was_removed_from_its_file_is_no_longer_trusted() {
 async fn the_feed_takes_the_providers_login_unless_its_url_has_a_password() {
     let server = PostgresServer::start(&["fsync=off"]);
     let builder = PostgresStore::builder(server.url())
-        .time_limit(TIMEOUT)
+        .timeout(TIMEOUT)
         .login_from(|| async { Ok(("postgres".to_owned(), String::new())) });
     builder.migrate().await.unwrap();
     let listen_as = |login| {
@@ -101,7 +101,7 @@ async fn connections_have_an_application_name_unless_the_url_gives_one() {
     ] {
         let builder = PostgresStore::builder(format!("{}{query}", server.url()));
         builder.migrate().await.unwrap();
-        let store = builder.time_limit(TIMEOUT).connect().await.unwrap();
+        let store = builder.timeout(TIMEOUT).connect().await.unwrap();
         store.ticket(&Subject::new("alice").unwrap()).await.unwrap();
 
         // The feed's connection, and that of the call.

@@ -86,7 +86,7 @@ async fn transaction_poolers_behind_a_load_balancer_get_no_settings() {
     let balancer = relay::start(move || ready(Route::to(ports.next().unwrap()))).await;
 
     let url = format!("postgres://postgres@127.0.0.1:{balancer}/postgres");
-    let builder = schema.builder_at(url).time_limit(Duration::from_secs(20));
+    let builder = schema.builder_at(url).timeout(Duration::from_secs(20));
     let store = builder.connect().await.unwrap();
     visitor(&store).await;
     for pooler in &poolers {

@@ -180,7 +180,7 @@ async fn no_password_is_shown() {
         "postgres://alice:hunter2@{}/none",
         closed.local_addr().unwrap()
     );
-    let builder = PostgresStore::builder(url).time_limit(Duration::from_secs(1));
+    let builder = PostgresStore::builder(url).timeout(Duration::from_secs(1));
     assert!(!format!("{builder:?}").contains("hunter2"));
     let failure = builder.connect().await.unwrap_err();
     assert_eq!(failure.kind(), ErrorKind::Unavailable);

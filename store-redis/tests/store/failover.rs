@@ -126,7 +126,7 @@ async fn agree_later(
     let url = cluster.url();
     let connect = async |sharding: Sharding| {
         let builder = builder_at(&url).sharding(sharding);
-        builder.time_limit(limit).connect().await
+        builder.timeout(limit).connect().await
     };
     let ours = Sharding::keyed(&[7; 32]);
     let earlier = connect(ours.clone()).await.unwrap();

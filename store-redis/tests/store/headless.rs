@@ -96,7 +96,7 @@ async fn a_dead_address_does_not_hide_the_others_of_a_name() {
     // A start waits a quarter of the timeout for the silent address, in case that disagrees.
     let limit = TIME_LIMIT / 3;
     let start = async |url: &String| {
-        let store = builder_at(url).time_limit(limit).connect().await;
+        let store = builder_at(url).timeout(limit).connect().await;
         visitor(&store.expect(url)).await
     };
     join_all(urls.iter().map(start)).await;

@@ -11,7 +11,7 @@ pub(crate) fn builder(server: &RedisServer) -> RedisStoreBuilder {
 }
 
 pub(crate) fn builder_at(url: &str) -> RedisStoreBuilder {
-    RedisStore::builder(url).time_limit(TIME_LIMIT)
+    RedisStore::builder(url).timeout(TIME_LIMIT)
 }
 
 pub(crate) async fn connect(url: &str) -> Result<RedisStore, StoreError> {

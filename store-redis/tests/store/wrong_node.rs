@@ -371,7 +371,7 @@ async fn a_hanging_master_does_not_keep_the_store_from_asking_its_replica() {
     let [mut master, replica] = one_shard();
     // A store that waited for the master would outlast the test.
     let builder = builder_at(&url_of("redis-cluster", &[master.port()])).without_feed();
-    let builder = builder.time_limit(Duration::from_secs(3600));
+    let builder = builder.timeout(Duration::from_secs(3600));
     let store = builder.connect().await.unwrap();
 
     master.pause();

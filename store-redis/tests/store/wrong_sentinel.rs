@@ -219,7 +219,7 @@ async fn fail_over_by_one_sentinel(shows_epochs: bool) {
     }
 
     // A store that waited for the silent sentinel would outlast the test.
-    let builder = builder_at(&url(&ports(&sentinels))).time_limit(Duration::from_secs(3600));
+    let builder = builder_at(&url(&ports(&sentinels))).timeout(Duration::from_secs(3600));
     let store = builder.connect().await.unwrap();
     sentinels[0].pause();
 
@@ -244,7 +244,7 @@ async fn a_silent_address_delays_neither_the_queries_nor_a_new_connection() {
     let (right, dead) = ((old.port(), 0), free_port());
     let sentinels = sentinels([right, right, (dead, 9)]);
     let limit = Duration::from_secs(3600);
-    let builder = builder_at(&url(&ports(&sentinels))).time_limit(limit);
+    let builder = builder_at(&url(&ports(&sentinels))).timeout(limit);
     let store = builder.without_feed().connect().await.unwrap();
 
     // So far the address has refused connections. Now a probe waits for its reply.

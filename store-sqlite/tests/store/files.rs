@@ -50,7 +50,7 @@ async fn a_copy_of_the_file_alone_has_the_orders_of_a_moment_ago() {
         orders(&copy) == Ok(300)
     })
     .await;
-    let copied = SqliteStore::builder(copy).time_limit(TIME_LIMIT);
+    let copied = SqliteStore::builder(copy).timeout(TIME_LIMIT);
     let copied = copied.open().await.unwrap();
     assert!(live(&copied, id).await.is_some());
 }
@@ -125,7 +125,7 @@ async fn the_url_of_the_applications_database_leads_to_it() {
         let file = File::new();
         let application = application(&file);
         let url = form.replace("{}", file.path().to_str().unwrap());
-        let builder = SqliteStore::builder(url).time_limit(TIME_LIMIT);
+        let builder = SqliteStore::builder(url).timeout(TIME_LIMIT);
         let store = builder.open().await.unwrap();
         visitor(&store).await;
         let sessions = "SELECT count(*) FROM session_records";
@@ -147,7 +147,7 @@ async fn only_its_owner_may_read_a_new_file_and_an_old_one_keeps_its_mode() {
     ] {
         let new = File::new();
         let url = form.replace("{}", new.path().to_str().unwrap());
-        let builder = SqliteStore::builder(url).time_limit(TIME_LIMIT);
+        let builder = SqliteStore::builder(url).timeout(TIME_LIMIT);
         let store = builder.open().await.unwrap();
         visitor(&store).await;
         assert_eq!(mode(&new.path()), 0o600, "{form}");

@@ -20,7 +20,7 @@ use test_support::sqlite::File;
 use test_support::time::{TIME_LIMIT, skip, times_out};
 
 async fn open(path: &str) -> SqliteStore {
-    let builder = SqliteStore::builder(path).time_limit(TIME_LIMIT);
+    let builder = SqliteStore::builder(path).timeout(TIME_LIMIT);
     builder.open().await.unwrap()
 }
 
@@ -87,7 +87,7 @@ impl Clock for SlowClock {
 async fn a_call_that_joins_others_behind_a_slow_transaction_has_its_full_timeout() {
     let clock = Arc::new(SlowClock::default());
     let builder = SqliteStore::builder(":memory:").clock(Arc::clone(&clock));
-    let store = builder.time_limit(TIME_LIMIT);
+    let store = builder.timeout(TIME_LIMIT);
     let store = store.open().await.unwrap();
     let begin = || {
         let store = store.clone();
@@ -115,7 +115,7 @@ async fn a_file_that_another_process_locks_exclusively_is_refused_in_time() {
     let keep =
         "PRAGMA journal_mode = WAL; PRAGMA locking_mode = EXCLUSIVE; CREATE TABLE other (id)";
     other.execute_batch(keep).unwrap();
-    let builder = file.builder().time_limit(Duration::from_secs(1));
+    let builder = file.builder().timeout(Duration::from_secs(1));
     let error = builder.open().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
     drop(other);

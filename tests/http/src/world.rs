@@ -136,7 +136,7 @@ impl Place {
                 let store = RedisStore::builder(test_servers::redis().url());
                 let store = store
                     .prefix(&prefix)
-                    .time_limit(Duration::from_secs(60))
+                    .timeout(Duration::from_secs(60))
                     .clock(clock)
                     .connect()
                     .await;

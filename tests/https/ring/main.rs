@@ -25,17 +25,17 @@ async fn main() -> Result<(), BoxError> {
             "client" => drop(rustls::ClientConfig::builder()),
             "plain-redis" => {
                 let store = RedisStore::builder(&var("REDIS_URL")?);
-                sign_in(Sessions::new(store.time_limit(TIMEOUT).connect().await?)).await?;
+                sign_in(Sessions::new(store.timeout(TIMEOUT).connect().await?)).await?;
             }
             "redis" => {
                 let store = RedisStore::builder(&var("REDIS_TLS_URL")?);
                 let store = store.tls_roots(var("REDIS_CA")?.as_bytes());
-                sign_in(Sessions::new(store.time_limit(TIMEOUT).connect().await?)).await?;
+                sign_in(Sessions::new(store.timeout(TIMEOUT).connect().await?)).await?;
             }
             #[cfg(feature = "postgres")]
             "postgres" => {
                 let store = store_postgres::PostgresStore::builder(var("DATABASE_URL")?.as_str());
-                let store = store.schema("ring").time_limit(TIMEOUT);
+                let store = store.schema("ring").timeout(TIMEOUT);
                 store.migrate().await?;
                 sign_in(Sessions::new(store.connect().await?)).await?;
             }

@@ -88,7 +88,7 @@ async fn an_application_with_https_starts_with_sessions_in_memory() {
 
 #[tokio::test]
 async fn an_application_with_https_starts_with_sessions_on_redis() {
-    let store = RedisStore::builder(test_servers::redis().url()).time_limit(TIMEOUT);
+    let store = RedisStore::builder(test_servers::redis().url()).timeout(TIMEOUT);
     starts_with(store.connect().await.unwrap()).await;
 }
 
@@ -96,7 +96,7 @@ async fn an_application_with_https_starts_with_sessions_on_redis() {
 async fn an_application_with_https_starts_with_sessions_in_postgres() {
     let builder = PostgresStore::builder(test_servers::postgres().url())
         .schema("https")
-        .time_limit(TIMEOUT);
+        .timeout(TIMEOUT);
     builder.migrate().await.unwrap();
     starts_with(builder.connect().await.unwrap()).await;
 }
@@ -106,7 +106,7 @@ async fn an_application_with_https_starts_as_a_node_of_a_cluster() {
     let builder = ClusterStore::builder("https").listen("127.0.0.1:0");
     let store = builder
         .insecure_plaintext()
-        .time_limit(TIMEOUT)
+        .timeout(TIMEOUT)
         .start()
         .await
         .unwrap();

@@ -23,7 +23,7 @@ pub async fn nodes<const N: usize>(
             .node(&format!("node{number}"))
             .seeds(seeds.iter().map(String::as_str))
             .credentials(authority.credentials(&cluster))
-            .time_limit(TIME_LIMIT);
+            .timeout(TIME_LIMIT);
         let node = choose(builder).start().await.unwrap();
         node.ready().await;
         nodes.push(node);

@@ -27,7 +27,7 @@ impl Tables {
     pub fn builder(&self) -> MySqlStoreBuilder {
         MySqlStore::builder(test_servers::mysql().url())
             .table_prefix(&self.0)
-            .time_limit(TIME_LIMIT)
+            .timeout(TIME_LIMIT)
     }
 
     /// Two stores with connections of their own, as on two servers.

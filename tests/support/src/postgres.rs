@@ -54,7 +54,7 @@ impl Schema {
     pub fn builder_at(&self, server: impl Into<PostgresServer>) -> PostgresStoreBuilder {
         PostgresStore::builder(server)
             .schema(self.name())
-            .time_limit(TIME_LIMIT)
+            .timeout(TIME_LIMIT)
     }
 
     /// A store with its tables made.

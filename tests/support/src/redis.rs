@@ -9,9 +9,7 @@ use crate::time::TIME_LIMIT;
 /// uses.
 pub async fn two(builder: RedisStoreBuilder) -> [RedisStore; 2] {
     let id = SessionId::generate(Shard::random());
-    let builder = builder
-        .prefix(&format!("test:{id}:"))
-        .time_limit(TIME_LIMIT);
+    let builder = builder.prefix(&format!("test:{id}:")).timeout(TIME_LIMIT);
     let first = builder.clone().connect().await.expect("a store");
     let second = builder.connect().await.expect("a store");
     [first, second]

@@ -25,7 +25,7 @@ impl File {
 
     /// The options of a store in this file.
     pub fn builder(&self) -> SqliteStoreBuilder {
-        SqliteStore::builder(self.path()).time_limit(TIME_LIMIT)
+        SqliteStore::builder(self.path()).timeout(TIME_LIMIT)
     }
 
     /// Two stores with connections of their own, as two processes have them.

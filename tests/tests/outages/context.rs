@@ -109,7 +109,7 @@ async fn a_password_is_looked_up_within_the_system() {
     ];
     assert_eq!(server.ask(&create), "OK");
     let builder = RedisStore::builder(&server.url().replace("//", "//app@"))
-        .time_limit(GENEROUS)
+        .timeout(GENEROUS)
         .password_from(|| async {
             assert!(System::is_registered());
             Ok("secret".to_owned())

@@ -38,7 +38,7 @@ const FORBIDDEN: &str = "'SAVE'";
 const ONE_PRIMARY: &str = "one writable primary";
 
 fn redis(port: u16) -> RedisStoreBuilder {
-    RedisStore::builder(&format!("redis://127.0.0.1:{port}")).time_limit(GENEROUS)
+    RedisStore::builder(&format!("redis://127.0.0.1:{port}")).timeout(GENEROUS)
 }
 
 async fn redis_works_without_time_in_scripts_and_without_scripts_that_have_no_key() {
@@ -237,7 +237,7 @@ async fn a_catalog_that_is_hidden_or_locked_does_not_fail_the_start() {
     assert_eq!(warnings(ONE_PRIMARY, store.clone().connect()).await, 0);
 
     let _lock = schema.begin("LOCK pg_subscription_rel").await;
-    store.time_limit(MIXED).connect().await.unwrap();
+    store.timeout(MIXED).connect().await.unwrap();
 }
 
 async fn yugabyte_gets_a_warning_without_read_committed() {
@@ -265,7 +265,7 @@ async fn behind_a_full_session_pooler_calls_share_the_open_connections() {
         server.port(),
         &["pool_mode = session", "default_pool_size = 3"],
     );
-    let builder = PostgresStore::builder(pooler.url()).time_limit(GENEROUS);
+    let builder = PostgresStore::builder(pooler.url()).timeout(GENEROUS);
     builder.migrate().await.unwrap();
     let sessions = Sessions::new(builder.clone().connect().await.unwrap());
     let sign_in = async |number| {
@@ -275,11 +275,7 @@ async fn behind_a_full_session_pooler_calls_share_the_open_connections() {
     };
     join_all((0..16).map(sign_in)).await;
 
-    let another = builder
-        .time_limit(crate::SHORT)
-        .connect()
-        .await
-        .unwrap_err();
+    let another = builder.timeout(crate::SHORT).connect().await.unwrap_err();
     assert!(format!("{another:?}").contains("pooler"), "{another:?}");
 }
 
@@ -287,9 +283,7 @@ async fn an_idle_application_lets_postgres_sleep() {
     let server = PostgresServer::start(&["fsync=off"]);
     let proxy = Proxy::start(server.port()).await;
     let url = format!("postgres://postgres@127.0.0.1:{}/postgres", proxy.port());
-    let builder = PostgresStore::builder(url)
-        .without_feed()
-        .time_limit(GENEROUS);
+    let builder = PostgresStore::builder(url).without_feed().timeout(GENEROUS);
     builder.migrate().await.unwrap();
     let sessions = Sessions::builder(builder.connect().await.unwrap())
         .upkeep(Some(Duration::from_secs(6 * 3600)))

@@ -63,7 +63,7 @@ async fn on_redis() {
     let open = async |port, vault: Vault| {
         let builder = RedisStore::builder(&format!("redis://nobody@127.0.0.1:{port}"));
         let builder = builder.login_from(move || vault.clone().login());
-        builder.time_limit(GENEROUS).connect().await.unwrap()
+        builder.timeout(GENEROUS).connect().await.unwrap()
     };
     rotate(server.port(), set, open).await;
 }
@@ -88,7 +88,7 @@ async fn on_postgres() {
             PostgresStore::builder(format!("postgres://nobody@127.0.0.1:{port}/postgres"));
         let builder = builder.login_from(move || vault.clone().login());
         builder.migrate().await.unwrap();
-        builder.time_limit(GENEROUS).connect().await.unwrap()
+        builder.timeout(GENEROUS).connect().await.unwrap()
     };
     rotate(server.port(), set, open).await;
 }
@@ -127,7 +127,7 @@ async fn behind_pgbouncer() {
         );
         let builder = builder.password_from(move || vault.clone().password());
         builder.migrate().await.unwrap();
-        builder.time_limit(GENEROUS).connect().await.unwrap()
+        builder.timeout(GENEROUS).connect().await.unwrap()
     };
     rotate(pooler.port(), set, open).await;
 }
@@ -144,7 +144,7 @@ async fn on_mysql() {
         let builder = MySqlStore::builder(format!("mysql://nobody@127.0.0.1:{port}/app"));
         let builder = builder.login_from(move || vault.clone().login());
         builder.migrate().await.unwrap();
-        builder.time_limit(GENEROUS).connect().await.unwrap()
+        builder.timeout(GENEROUS).connect().await.unwrap()
     };
     rotate(server.port(), set, open).await;
 }
@@ -201,7 +201,7 @@ async fn dynamic_roles_on_redis() {
     let run = async |command: String| drop(server.ask(&Vec::from_iter(command.split(' '))));
     let open = async |role: Role| {
         let builder = RedisStore::builder(&server.url()).login_from(move || role.login());
-        builder.time_limit(GENEROUS).connect().await.unwrap()
+        builder.timeout(GENEROUS).connect().await.unwrap()
     };
 
     let create = "ACL SETUSER {} on >secret ~* &* +@all";
@@ -210,7 +210,7 @@ async fn dynamic_roles_on_redis() {
 
 async fn dynamic_roles_on_postgres() {
     let server = PostgresServer::start(&["fsync=off"]);
-    let builder = PostgresStore::builder(server.url()).time_limit(GENEROUS);
+    let builder = PostgresStore::builder(server.url()).timeout(GENEROUS);
     builder.migrate().await.unwrap();
     let run = async |statement: String| drop(psql(&server.url(), &statement).unwrap());
     let open = async |role: Role| {
@@ -227,7 +227,7 @@ async fn dynamic_roles_on_postgres() {
 
 async fn dynamic_roles_on_mysql() {
     let server = MySqlServer::start(&[]);
-    let builder = MySqlStore::builder(server.url()).time_limit(GENEROUS);
+    let builder = MySqlStore::builder(server.url()).timeout(GENEROUS);
     builder.migrate().await.unwrap();
     let run = async |statement: String| {
         let mut root = MySqlConnection::connect(&server.url()).await.unwrap();
@@ -302,14 +302,9 @@ async fn a_lookup_that_outlasts_the_timeout_is_finished_once_for_all() {
         }
     };
     let (on_redis, on_postgres, on_mysql) = tokio::join!(
-        Box::pin(on_redis.password_from(slow()).time_limit(MIXED).connect()),
-        Box::pin(
-            on_postgres
-                .password_from(slow())
-                .time_limit(MIXED)
-                .connect()
-        ),
-        Box::pin(on_mysql.password_from(slow()).time_limit(MIXED).connect()),
+        Box::pin(on_redis.password_from(slow()).timeout(MIXED).connect()),
+        Box::pin(on_postgres.password_from(slow()).timeout(MIXED).connect()),
+        Box::pin(on_mysql.password_from(slow()).timeout(MIXED).connect()),
     );
 
     visit(&Sessions::new(on_redis.unwrap()), "alice").await;

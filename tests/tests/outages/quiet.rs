@@ -100,14 +100,14 @@ impl Server {
         match self {
             Self::Postgres(_) => {
                 let url = format!("postgres://postgres@127.0.0.1:{port}/postgres?sslmode=disable");
-                let builder = PostgresStore::builder(url).time_limit(GENEROUS);
+                let builder = PostgresStore::builder(url).timeout(GENEROUS);
                 builder.migrate().await.unwrap();
                 let builder = builder.without_feed().connections(connections);
                 Arc::new(builder.connect().await.unwrap())
             }
             Self::MySql(_) => {
                 let url = format!("mysql://root@127.0.0.1:{port}/app");
-                let builder = MySqlStore::builder(url).time_limit(GENEROUS);
+                let builder = MySqlStore::builder(url).timeout(GENEROUS);
                 builder.migrate().await.unwrap();
                 let builder = builder.without_feed().connections(connections);
                 Arc::new(builder.connect().await.unwrap())

@@ -40,10 +40,10 @@ async fn sharded(machines: &[Machine], place: &str, stops: Option<usize>) -> Sha
         match machine.kind() {
             Kind::Redis => {
                 let store = RedisStore::builder(&url).prefix(&format!("{place}:"));
-                Arc::new(store.time_limit(limit).connect().await.unwrap()) as SharedStore
+                Arc::new(store.timeout(limit).connect().await.unwrap()) as SharedStore
             }
             Kind::Postgres => {
-                let store = PostgresStore::builder(url).schema(place).time_limit(limit);
+                let store = PostgresStore::builder(url).schema(place).timeout(limit);
                 store.migrate().await.unwrap();
                 Arc::new(store.connect().await.unwrap()) as SharedStore
             }

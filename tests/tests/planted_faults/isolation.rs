@@ -45,7 +45,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "AnswersNotAlways",
-            || suite(AnswersNotAlways::default()).time_limit(Duration::from_millis(500)),
+            || suite(AnswersNotAlways::default()).timeout(Duration::from_millis(500)),
             &["clause_16_a_burst_of_calls_ends_with_an_answer_to_each"],
         ),
         caught(
@@ -86,7 +86,7 @@ fn handles_share_nothing() -> Suite {
 fn loads_on_its_opener() -> Suite {
     let open = || Intercept::new(ReferenceStore::default(), LoadsOn(Handle::current()));
     let suite = Suite::new(move || ready(open())).across_workers();
-    suite.time_limit(Duration::from_secs(2))
+    suite.timeout(Duration::from_secs(2))
 }
 
 #[derive(Debug)]

@@ -75,12 +75,12 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "GivesUpAtOnce",
-            || on_store(|_, store| Arc::new(store.time_limit(Duration::from_millis(60)))),
+            || on_store(|_, store| Arc::new(store.timeout(Duration::from_millis(60)))),
             &["surroundings_a_slow_server"],
         ),
         caught(
             "WaitsForEver",
-            || on_store(|_, store| Arc::new(store.time_limit(Duration::MAX))),
+            || on_store(|_, store| Arc::new(store.timeout(Duration::MAX))),
             &["surroundings_a_frozen_server", "surroundings_hung_changes"],
         ),
         caught(
@@ -186,7 +186,7 @@ enum Mistake {
 fn mistaken(pool: PgPool, store: &MyStore, mistake: Mistake) -> SharedStore {
     let database = MyDatabase(pool);
     let facts = store.facts().clone();
-    Arc::new(DatabaseStore::new(Mistaken { database, mistake }, facts).time_limit(LIMIT))
+    Arc::new(DatabaseStore::new(Mistaken { database, mistake }, facts).timeout(LIMIT))
 }
 
 #[derive(Debug)]

@@ -119,7 +119,7 @@ fn main() -> ExitCode {
             return (name.to_owned(), suite.ignored(reason));
         }
 
-        let suite = suite.time_limit(CASE_TIMEOUT).across_workers();
+        let suite = suite.timeout(CASE_TIMEOUT).across_workers();
         // Random histories take as long as all other cases together.
         let histories = match tier {
             Quick if name == "memory" => Quick,

@@ -21,7 +21,7 @@ pub(crate) fn suite() -> Suite {
         (nodes.iter().map(MySqlServer::url).collect(), nodes)
     };
     let open = |url: String| async move {
-        let builder = MySqlStore::builder(&url).time_limit(TIME_LIMIT);
+        let builder = MySqlStore::builder(&url).timeout(TIME_LIMIT);
         builder.migrate().await?;
         builder.connect().await
     };

@@ -23,7 +23,7 @@ pub(crate) fn redis() -> Suite {
 async fn open_redis(address: String) -> Result<RedisStore, StoreError> {
     let (url, prefix) = address.rsplit_once('#').unwrap();
     let builder = RedisStore::builder(url).prefix(prefix);
-    builder.time_limit(TIME_LIMIT).connect().await
+    builder.timeout(TIME_LIMIT).connect().await
 }
 
 pub(crate) fn postgres() -> Suite {
@@ -40,7 +40,7 @@ async fn open_postgres(address: String, prefix: &str) -> Result<PostgresStore, S
     let builder = PostgresStore::builder(url)
         .schema(schema)
         .table_prefix(prefix)
-        .time_limit(TIME_LIMIT);
+        .timeout(TIME_LIMIT);
     builder.migrate().await?;
     builder.connect().await
 }
@@ -54,12 +54,12 @@ pub(crate) fn mysql() -> Suite {
         let (url, prefix) = address.rsplit_once("?prefix=").unwrap();
         let builder = MySqlStore::builder(url)
             .table_prefix(prefix)
-            .time_limit(TIME_LIMIT);
+            .timeout(TIME_LIMIT);
         builder.migrate().await?;
         builder.connect().await
     })
 }
 
 pub(crate) fn sqlite() -> Suite {
-    Suite::in_file(|path| SqliteStore::builder(path).time_limit(TIME_LIMIT).open())
+    Suite::in_file(|path| SqliteStore::builder(path).timeout(TIME_LIMIT).open())
 }

@@ -119,19 +119,19 @@ async fn in_memory_and_its_layers() {
 async fn on_redis() {
     let server = RedisServer::start(&[]);
     let builder = RedisStore::builder(&server.url())
-        .time_limit(Duration::MAX)
+        .timeout(Duration::MAX)
         .ticket_life(Duration::MAX)
         .bounds(UNBOUNDED);
 
     serves_a_user(Arc::new(builder.clone().connect().await.unwrap())).await;
-    opens_or_times_out(builder.time_limit(Duration::ZERO).connect().await);
+    opens_or_times_out(builder.timeout(Duration::ZERO).connect().await);
 }
 
 #[tokio::test]
 async fn on_redis_with_replicas() {
     let builder = RedisStore::builder(test_servers::redis_sentinel().url())
         .prefix(&format!("test:{}:", fastrand::u64(..)))
-        .time_limit(Duration::MAX)
+        .timeout(Duration::MAX)
         .replicas_ack(1);
     serves_a_user(Arc::new(builder.connect().await.unwrap())).await;
 }
@@ -141,7 +141,7 @@ async fn on_postgres() {
     let schema = Schema::new();
     let builder = schema
         .builder()
-        .time_limit(Duration::MAX)
+        .timeout(Duration::MAX)
         .ticket_life(Duration::MAX)
         .bounds(UNBOUNDED);
     builder.migrate().await.unwrap();
@@ -150,7 +150,7 @@ async fn on_postgres() {
         let builder = builder.clone().connections(size).batching(batching(size));
         serves_a_user(Arc::new(builder.connect().await.unwrap())).await;
     }
-    opens_or_times_out(builder.time_limit(Duration::ZERO).connect().await);
+    opens_or_times_out(builder.timeout(Duration::ZERO).connect().await);
 }
 
 #[tokio::test]
@@ -158,7 +158,7 @@ async fn on_mysql() {
     let tables = Tables::new();
     let builder = tables
         .builder()
-        .time_limit(Duration::MAX)
+        .timeout(Duration::MAX)
         .ticket_life(Duration::MAX)
         .bounds(UNBOUNDED);
     builder.migrate().await.unwrap();
@@ -167,7 +167,7 @@ async fn on_mysql() {
         let builder = builder.clone().connections(size);
         serves_a_user(Arc::new(builder.connect().await.unwrap())).await;
     }
-    opens_or_times_out(builder.time_limit(Duration::ZERO).connect().await);
+    opens_or_times_out(builder.timeout(Duration::ZERO).connect().await);
 }
 
 #[tokio::test]
@@ -175,7 +175,7 @@ async fn on_sqlite() {
     let file = File::new();
     let builder = file
         .builder()
-        .time_limit(Duration::MAX)
+        .timeout(Duration::MAX)
         .ticket_life(Duration::MAX)
         .bounds(UNBOUNDED);
 
@@ -183,7 +183,7 @@ async fn on_sqlite() {
         let builder = builder.clone().batching(batching(size));
         serves_a_user(Arc::new(builder.open().await.unwrap())).await;
     }
-    opens_or_times_out(builder.time_limit(Duration::ZERO).open().await);
+    opens_or_times_out(builder.timeout(Duration::ZERO).open().await);
 }
 
 #[tokio::test]
@@ -241,7 +241,7 @@ async fn in_a_cluster() {
     };
     let [node, _other] = cluster::nodes(&Authority::new(), |builder| {
         builder
-            .time_limit(Duration::MAX)
+            .timeout(Duration::MAX)
             .ticket_life(Duration::MAX)
             .max_skew(Duration::MAX)
             .forget_after(Duration::MAX)

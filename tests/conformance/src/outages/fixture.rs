@@ -63,7 +63,7 @@ impl Fixture {
             (0..3 * LEAVERS).map(|number| LeavingUser::sign_in(&sessions, number % 2 == 1));
         let mut leavers = join_all(leavers).await;
         for leaver in &mut leavers[..LEAVERS] {
-            let answer = leaver.sign_out(&sessions, environment.time_limit()).await;
+            let answer = leaver.sign_out(&sessions, environment.timeout()).await;
             assert!(
                 leaver.has_left(),
                 "a sign-out on a healthy server: {answer}"
@@ -171,7 +171,7 @@ impl Fixture {
     /// users sign in, and up to `leavers` users sign out.
     pub(super) async fn send_requests(&mut self, leavers: usize) -> Answers {
         let sessions = &self.sessions;
-        let limit = self.environment.time_limit();
+        let limit = self.environment.timeout();
         let mut requests: Vec<BoxFuture<'_, Answers>> = Vec::new();
 
         for (number, user) in self.users.iter_mut().enumerate() {
@@ -216,7 +216,7 @@ impl Fixture {
 
     /// Lets all users open a page on this application server, and checks that they are signed in.
     pub(super) async fn read_pages(&self, sessions: &Sessions) {
-        let limit = self.environment.time_limit();
+        let limit = self.environment.timeout();
         let pages = self.users.iter().map(|user| user.read(sessions, limit));
         for page in join_all(pages).await {
             assert_ne!(page.status, 401, "a live session is gone");
@@ -249,7 +249,7 @@ impl Fixture {
 
     /// Lets one user change something.
     pub(super) async fn change_one_session(&mut self) {
-        let limit = self.environment.time_limit();
+        let limit = self.environment.timeout();
         self.users[0].change(&self.sessions, limit).await;
     }
 
@@ -262,7 +262,7 @@ impl Fixture {
         let mut leaver = LeavingUser::sign_in(&self.sessions, everywhere).await;
 
         self.proxy()?.set(traffic);
-        let limit = self.environment.time_limit();
+        let limit = self.environment.timeout();
         leaver.sign_out(&self.sessions, limit).await;
         self.leavers.push(leaver);
         Ok(())
@@ -305,7 +305,7 @@ impl Fixture {
         let oldest: Vec<_> = self.users.iter().map(User::oldest).collect();
 
         let sessions_now = self.sessions.clone();
-        let limit = self.environment.time_limit();
+        let limit = self.environment.timeout();
         let changing = async {
             loop {
                 for user in self.users.iter_mut().step_by(2) {

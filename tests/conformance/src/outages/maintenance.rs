@@ -61,7 +61,7 @@ pub(super) async fn one_late_reply(fixture: &mut Fixture) -> ScenarioResult {
     let store = fixture.store().clone();
     let record = new_record();
     let recovering = async {
-        sleep(fixture.environment.time_limit() * 7 / 8).await;
+        sleep(fixture.environment.timeout() * 7 / 8).await;
         fixture.end(event).await;
     };
     // The store may have given up by then.
@@ -130,7 +130,7 @@ pub(super) async fn a_client_that_vanishes(fixture: &mut Fixture) -> ScenarioRes
         vanished.push((user, proxy));
     }
 
-    sleep(fixture.environment.time_limit()).await;
+    sleep(fixture.environment.timeout()).await;
     for (user, _proxy) in &vanished {
         let signed_out = fixture.store().revoke(user, None).await;
         signed_out.expect("the locks of a client that vanished are released within the timeout");

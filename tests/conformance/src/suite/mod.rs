@@ -205,10 +205,15 @@ impl Suite {
 
     /// Sets the timeout of a case, because every call must end (clause 16). The default is ten
     /// minutes: some cases make thousands of calls, which takes minutes on a busy machine.
-    #[doc(alias = "timeout")]
-    pub fn time_limit(mut self, timeout: Duration) -> Self {
+    pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
+    }
+
+    /// The former name of [`timeout`](Self::timeout).
+    #[doc(hidden)]
+    pub fn time_limit(self, timeout: Duration) -> Self {
+        self.timeout(timeout)
     }
 
     /// Adds a case of one's own. No other case runs at the same time. It fails by panicking, or by

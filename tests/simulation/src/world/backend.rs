@@ -92,17 +92,17 @@ async fn open_store(kind: &str, clock: ManualClock, folder: &TempDir) -> Result<
         }
         "sqlite" => {
             let store = SqliteStore::builder(folder.path().join(name));
-            Arc::new(store.clock(clock).time_limit(MINUTE).open().await?)
+            Arc::new(store.clock(clock).timeout(MINUTE).open().await?)
         }
         "redis" => {
             let store = RedisStore::builder(test_servers::redis().url()).prefix(&name);
-            Arc::new(store.clock(clock).time_limit(MINUTE).connect().await?)
+            Arc::new(store.clock(clock).timeout(MINUTE).connect().await?)
         }
         "postgres" => {
             let store = PostgresStore::builder(test_servers::postgres().url())
                 .schema(name)
                 .clock(clock)
-                .time_limit(MINUTE)
+                .timeout(MINUTE)
                 .connections(2);
             store.migrate().await?;
             Arc::new(store.connect().await?)
@@ -111,7 +111,7 @@ async fn open_store(kind: &str, clock: ManualClock, folder: &TempDir) -> Result<
             let store = MySqlStore::builder(test_servers::mysql().url())
                 .table_prefix(name)
                 .clock(clock)
-                .time_limit(MINUTE)
+                .timeout(MINUTE)
                 .connections(2);
             store.migrate().await?;
             Arc::new(store.connect().await?)
@@ -135,7 +135,7 @@ async fn start_cluster(name: &str, clock: ManualClock) -> Result<Nodes, StoreErr
             .acknowledge(WriteAck::AllAlive)
             .acknowledge_ends(WriteAck::AllAlive)
             .acknowledge_touches(WriteAck::AllAlive)
-            .time_limit(MINUTE)
+            .timeout(MINUTE)
             .clock(clock.clone())
             .start()
             .await?;

@@ -88,7 +88,7 @@ pub async fn serve(options: &Options) -> Result<(), String> {
         builder = builder.expected_nodes(nodes);
     }
     if let Some(seconds) = options.timeout {
-        builder = builder.time_limit(Duration::from_secs(seconds));
+        builder = builder.timeout(Duration::from_secs(seconds));
     }
 
     let store = builder.start().await.map_err(|error| describe(&error))?;

@@ -169,8 +169,8 @@ pub async fn open(url: &str, limit: Duration) -> Result<SharedStore, StoreError>
     Ok(if url.starts_with("postgres") {
         // Enough for one change of each kind: a fifth is left to reads.
         let builder = PostgresStore::builder(url).connections(10);
-        Arc::new(builder.time_limit(limit).connect().await?)
+        Arc::new(builder.timeout(limit).connect().await?)
     } else {
-        Arc::new(RedisStore::builder(url).time_limit(limit).connect().await?)
+        Arc::new(RedisStore::builder(url).timeout(limit).connect().await?)
     })
 }

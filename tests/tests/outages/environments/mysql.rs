@@ -147,12 +147,12 @@ impl session_conformance::Surroundings for Environment {
         let login = options.username("app").password(self.password);
         let pool = MySqlPool::connect_lazy_with(login.database("app"));
         self.pools.lock().push(pool.clone());
-        let builder = MySqlStore::builder(pool).time_limit(self.limit);
+        let builder = MySqlStore::builder(pool).timeout(self.limit);
         builder.migrate().await?;
         Ok(Arc::new(builder.connect().await?))
     }
 
-    fn time_limit(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         self.limit
     }
 

@@ -60,7 +60,7 @@ pub(crate) type Open =
 /// The project's own. Of a pool it uses the options alone.
 pub(crate) fn ours(limit: Duration) -> Store {
     let open = move |pool| async move {
-        let builder = PostgresStore::builder(PgPool::clone(&pool)).time_limit(limit);
+        let builder = PostgresStore::builder(PgPool::clone(&pool)).timeout(limit);
         builder.migrate().await?;
         Ok(Arc::new(builder.connect().await?) as SharedStore)
     };
@@ -84,7 +84,7 @@ pub(crate) fn example(
         let opened = third_party_store::postgres::open(pool.clone()).await;
         let unavailable = StoreError::new("my-postgres", ErrorKind::Unavailable);
         let opened = opened.map_err(|error| unavailable.because(error))?;
-        Ok(with(pool, opened.time_limit(limit)))
+        Ok(with(pool, opened.timeout(limit)))
     };
     Store {
         pool,
@@ -197,7 +197,7 @@ impl session_conformance::Surroundings for Environment {
         (self.store.open)(pool).await
     }
 
-    fn time_limit(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         self.store.limit
     }
 

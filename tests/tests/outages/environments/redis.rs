@@ -125,10 +125,10 @@ impl session_conformance::Surroundings for Environment {
             let password = password.lock().clone();
             async { Ok(password) }
         });
-        Ok(Arc::new(builder.time_limit(self.limit).connect().await?))
+        Ok(Arc::new(builder.timeout(self.limit).connect().await?))
     }
 
-    fn time_limit(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         self.limit
     }
 

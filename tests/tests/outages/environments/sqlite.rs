@@ -52,10 +52,10 @@ impl Environment {
 impl session_conformance::Surroundings for Environment {
     async fn open(&self, _: u16) -> Result<SharedStore, StoreError> {
         let builder = SqliteStore::builder(self.disk.path("app.db"));
-        Ok(Arc::new(builder.time_limit(self.limit).open().await?))
+        Ok(Arc::new(builder.timeout(self.limit).open().await?))
     }
 
-    fn time_limit(&self) -> Duration {
+    fn timeout(&self) -> Duration {
         self.limit
     }
 
