@@ -122,7 +122,7 @@ impl Tenants {
         let sessions = Sessions::builder(self.store.clone())
             .users(db.clone())
             .timeouts(timeouts)
-            .upkeep(None)
+            .cleanup_interval(None)
             .build();
         let issuer = site.url("/");
         let tokens = Tokens::builder(sessions.clone(), issuer, self.secret.clone()).build()?;

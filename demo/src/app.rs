@@ -95,7 +95,7 @@ impl App {
             .visitor_timeouts(config.timeouts())
             .limit(Some(config.limit()))
             .observer(live.clone())
-            .upkeep(Some(SWEEP_EVERY))
+            .cleanup_interval(Some(SWEEP_EVERY))
             .build();
 
         #[cfg(unix)]

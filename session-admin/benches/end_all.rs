@@ -54,7 +54,9 @@ async fn main() {
         "?limit=60s"
     };
     let store = store_url::open(&format!("{url}{options}")).await;
-    let setup = Sessions::builder(store.unwrap()).upkeep(None).build();
+    let setup = Sessions::builder(store.unwrap())
+        .cleanup_interval(None)
+        .build();
     let earlier = fill(&setup, count).await;
     let signed_in: Vec<_> = earlier.iter().copied().step_by(100).collect();
     let application = Sessions::new(store_url::open(&url).await.unwrap());

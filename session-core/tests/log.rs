@@ -56,7 +56,7 @@ async fn fail_to_sign_out(sessions: &Sessions) {
 async fn a_sign_out_that_is_given_up_is_reported() {
     Log::capture();
     let store = Intercept::new(MemoryStore::new(), Script::default());
-    let builder = || Sessions::builder(store.clone()).upkeep(None);
+    let builder = || Sessions::builder(store.clone()).cleanup_interval(None);
     let sessions = builder().build();
 
     store.fail(Verb::Load, Fault::Refused);
@@ -87,7 +87,9 @@ async fn a_sign_out_that_is_given_up_is_reported() {
 async fn forged_sign_outs_fill_neither_the_memory_nor_the_log() {
     Log::capture();
     let store = Intercept::new(MemoryStore::new(), Script::default());
-    let sessions = Sessions::builder(store.clone()).upkeep(None).build();
+    let sessions = Sessions::builder(store.clone())
+        .cleanup_interval(None)
+        .build();
 
     store.fail_all(&Verb::ALL, Fault::Refused);
     for _ in 0..10_200 {

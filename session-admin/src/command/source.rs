@@ -126,7 +126,7 @@ impl Source {
         let store = AnyStore::open_existing(url).await?;
         // Expired sessions are the application's to remove: its observers are notified of them.
         let sessions = Sessions::shared_builder(store.into_shared())
-            .upkeep(None)
+            .cleanup_interval(None)
             .build();
 
         Ok(Self::Store(Admin {

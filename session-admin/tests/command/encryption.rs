@@ -61,7 +61,9 @@ pub(crate) async fn encrypted(url: &str, key: char, hides_users: bool) -> Sessio
     } else {
         store
     };
-    Sessions::builder(store.build()).upkeep(None).build()
+    Sessions::builder(store.build())
+        .cleanup_interval(None)
+        .build()
 }
 
 fn assert_refused(store: &str, arguments: &[&str]) {
@@ -79,7 +81,7 @@ async fn without_the_key_the_command_refuses_or_warns() {
         let id = id_of(&sign_in(&sessions, "alice").await).await;
         let file = store_url::open(&url).await.unwrap();
         let keyless = Sessions::builder(store_url::open(&url).await.unwrap());
-        let answers = Answers::new(keyless.upkeep(None).build());
+        let answers = Answers::new(keyless.cleanup_interval(None).build());
         let _answers = answers.listen(folder.path().join("s")).await.unwrap();
         let check = |store: &str| {
             assert_refused(store, &["export", "--all"]);

@@ -205,7 +205,7 @@ async fn only_a_complete_run_is_logged_as_done() {
 
     let store = MemoryStore::new();
     let failing = Intercept::new(store.clone(), FailsAtVisitors);
-    let failing = Sessions::builder(failing).upkeep(None).build();
+    let failing = Sessions::builder(failing).cleanup_interval(None).build();
     add_visitors(&failing, 1).await;
     let request = r#"{"end": {"whose": "everybody", "by": {"name": "carol"}}}"#;
     session_admin::carry_out(failing, true, request)
@@ -219,7 +219,7 @@ async fn only_a_complete_run_is_logged_as_done() {
     assert_eq!(notice, json!({"started_by": "carol"}));
 
     let often = Some(Duration::from_millis(10));
-    let application = Sessions::builder(store).upkeep(often).build();
+    let application = Sessions::builder(store).cleanup_interval(often).build();
     add_visitors(&application, 1).await;
     session_admin::carry_out(application.clone(), true, request)
         .await

@@ -29,7 +29,7 @@ const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn filled(store: impl SessionStore) -> Sessions {
-    let sessions = Sessions::builder(store).upkeep(None).build();
+    let sessions = Sessions::builder(store).cleanup_interval(None).build();
     add_visitors(&sessions, SESSIONS - SIGNED_IN).await;
     let users = stream::iter(0..SIGNED_IN).map(|number| (number % 100).to_string());
     users

@@ -23,7 +23,7 @@ fn with_hidden_users(store: impl SessionStore) -> Sessions {
     let key = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
     let store = Encrypted::builder(store, EncryptionKey::parse(key).unwrap());
     Sessions::builder(store.hide_users().build())
-        .upkeep(None)
+        .cleanup_interval(None)
         .build()
 }
 
@@ -45,7 +45,7 @@ impl Shop {
         let store = store_url::open(&self.url).await.unwrap();
         match self.hides_users {
             true => with_hidden_users(store),
-            false => Sessions::builder(store).upkeep(None).build(),
+            false => Sessions::builder(store).cleanup_interval(None).build(),
         }
     }
 

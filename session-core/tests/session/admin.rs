@@ -92,7 +92,7 @@ async fn a_notice_is_reported_once_by_one_server_and_does_not_count_as_a_session
         let heard = Arc::clone(&heard);
         Sessions::shared_builder(Arc::clone(world.sessions.store()))
             .observer(move |event: &Event| heard.lock().unwrap().push(event.clone()))
-            .upkeep(Some(Duration::from_millis(1)))
+            .cleanup_interval(Some(Duration::from_millis(1)))
             .build()
     };
     let _servers = [server(), server()];

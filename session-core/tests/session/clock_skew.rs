@@ -75,7 +75,7 @@ fn server(world: &World, wall: &ManualClock) -> World {
     let store = Intercept::new(world.store.inner.clone(), OnServer(facts));
     let sessions = Sessions::builder(store)
         .wall_clock(wall.clone())
-        .upkeep(None);
+        .cleanup_interval(None);
     let mut server = world.restarted(|builder| builder);
     server.sessions = sessions.build();
     server

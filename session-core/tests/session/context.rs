@@ -222,7 +222,7 @@ async fn a_hook_that_is_taken_from_a_slow_socket_signs_nobody_out() {
 }
 
 async fn with_an_expired_session() -> World {
-    let world = World::with(|builder| builder.upkeep(None));
+    let world = World::with(|builder| builder.cleanup_interval(None));
     world.signed_in("alice").await;
     world.pass(24 * 3600);
     world
@@ -232,7 +232,7 @@ async fn with_an_expired_session() -> World {
 async fn a_server_with_a_long_interval_cleans_up_once_after_its_first_request() {
     let world = with_an_expired_session().await;
     let server = Sessions::builder(world.store.clone())
-        .upkeep(Some(SIX_HOURS))
+        .cleanup_interval(Some(SIX_HOURS))
         .build();
     let request = async || {
         let read = |_: &Sessions| (Client::default(), Presented::nothing());
@@ -252,7 +252,7 @@ async fn a_server_with_a_long_interval_cleans_up_once_after_its_first_request() 
 async fn a_script_leaves_expired_sessions_to_the_servers() {
     let world = with_an_expired_session().await;
     let script = Sessions::builder(world.store.clone())
-        .upkeep(Some(SIX_HOURS))
+        .cleanup_interval(Some(SIX_HOURS))
         .build();
 
     script.sign_out_user("bob").await.unwrap();

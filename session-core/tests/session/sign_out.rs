@@ -150,7 +150,7 @@ async fn ended_resolves_when_the_session_is_ended_elsewhere() {
 
 #[tokio::test]
 async fn expired_sessions_are_removed_in_the_background_even_if_notices_cannot_be_read() {
-    let world = World::with(|builder| builder.upkeep(Some(Duration::from_millis(1))));
+    let world = World::with(|builder| builder.cleanup_interval(Some(Duration::from_millis(1))));
     world.store.fail_all(&[Verb::SessionsOf], Fault::Refused);
     world.visitor_with("n", 1).await;
 

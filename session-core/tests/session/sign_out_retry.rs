@@ -20,7 +20,7 @@ fn world() -> World {
         builder
             .background_writes(true)
             .on_reuse(ReusePolicy::EndSession)
-            .upkeep(None)
+            .cleanup_interval(None)
     })
 }
 
@@ -214,7 +214,7 @@ async fn a_handler_that_repeats_its_failed_sign_out_still_removes_the_cookie() {
 #[tokio::test(start_paused = true)]
 async fn nothing_is_retried_for_a_client_that_keeps_its_token_or_without_background_writes() {
     let world = world();
-    let frozen = world.restarted(|builder| builder.background_writes(false).upkeep(None));
+    let frozen = world.restarted(|builder| builder.background_writes(false).cleanup_interval(None));
     let jar = world.signed_in("alice").await;
     let bearer = Presented::vouched(world.id(&jar).await);
 

@@ -345,7 +345,9 @@ async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
         .unwrap();
     table.clock.advance(Duration::from_secs(60));
     let pause = Duration::from_millis(1);
-    let sessions = Sessions::builder(store).upkeep(Some(pause)).build();
+    let sessions = Sessions::builder(store)
+        .cleanup_interval(Some(pause))
+        .build();
     for fault in [Some((Method::Remove, 0, Fault::Fails)), None] {
         *table.fault.lock() = fault;
         let noticed = async {

@@ -155,7 +155,7 @@ impl Scene {
         let store = Intercept::new(memory.build(), script);
         let deploy = |timeouts| {
             let sessions = Sessions::builder(store.clone()).users(db.clone());
-            let sessions = sessions.timeouts(timeouts).upkeep(None).build();
+            let sessions = sessions.timeouts(timeouts).cleanup_interval(None).build();
             Server {
                 transport: transport(credential, &sessions),
                 sessions,

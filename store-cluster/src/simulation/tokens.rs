@@ -72,7 +72,7 @@ impl Site {
             let timeouts = Timeouts::new(Duration::from_secs(600)).without_idle();
             Sessions::builder(store)
                 .timeouts(timeouts)
-                .upkeep(None)
+                .cleanup_interval(None)
                 .build()
         };
         let servers: Vec<_> = (0..plan.size).map(server).collect();

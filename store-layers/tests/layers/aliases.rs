@@ -326,7 +326,7 @@ async fn a_slow_store_is_ready_and_keeps_its_list_of_keys() {
         let source = MemoryStore::builder().clock(clock.clone()).build();
         let server = layer(slow(&source, SECOND * 3 / 2));
         sign_in(&server, &subject("alice")).await;
-        let sessions = Sessions::builder(server).upkeep(None).build();
+        let sessions = Sessions::builder(server).cleanup_interval(None).build();
 
         // The cleanup asks for the status as a health check does.
         for _ in 0..15 {
@@ -346,7 +346,9 @@ async fn a_store_that_hangs_makes_no_server_unready() {
         for (user, hanging) in BESIDE_HANGING {
             let stores = scripted();
             let server = started_after(stack, &stores);
-            let sessions = Sessions::builder(server.clone()).upkeep(None).build();
+            let sessions = Sessions::builder(server.clone())
+                .cleanup_interval(None)
+                .build();
             sign_in(&server, &subject(user)).await;
             assert!(sessions.health().await.is_ready);
 

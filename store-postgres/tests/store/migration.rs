@@ -90,7 +90,9 @@ async fn the_health_check_names_the_grant_that_a_function_lacks() {
         let withhold = format!("REVOKE EXECUTE ON FUNCTION {{}}.session_{function} FROM PUBLIC");
         schema.run(&withhold).await;
         let store = builder.clone().connect().await.unwrap();
-        let sessions = Sessions::builder(store.clone()).upkeep(None).build();
+        let sessions = Sessions::builder(store.clone())
+            .cleanup_interval(None)
+            .build();
 
         let health = sessions.health().await.to_string();
         let grant = health.split('`').find(|part| part.starts_with("GRANT"));

@@ -29,7 +29,11 @@ async fn calls_fail_and_the_health_check_says_what_to_do() {
 
             assert_refused(store.delete(id, Remember::Id).await, ErrorKind::Unavailable);
             assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
-            let health = Sessions::builder(store).upkeep(None).build().health().await;
+            let health = Sessions::builder(store)
+                .cleanup_interval(None)
+                .build()
+                .health()
+                .await;
             let text = health.to_string();
             assert!(!health.is_ready, "{text}");
             assert!(

@@ -216,7 +216,9 @@ async fn a_damaged_table_is_an_outage_that_the_health_check_reports() {
     damage(&file, store, "session_records").await;
 
     let store = file.builder().open().await.unwrap();
-    let sessions = Sessions::builder(store.clone()).upkeep(None).build();
+    let sessions = Sessions::builder(store.clone())
+        .cleanup_interval(None)
+        .build();
     let health = sessions.health().await;
     let text = health.to_string();
     assert!(!health.is_ready, "{text}");

@@ -11,7 +11,7 @@ use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 pub(crate) fn application(store: &SharedStore) -> Sessions {
     Sessions::shared_builder(SharedStore::clone(store))
         .wall_clock(store.facts().clock.local())
-        .upkeep(None)
+        .cleanup_interval(None)
         .build()
 }
 

@@ -110,7 +110,9 @@ pub(crate) fn whole_minutes(life: cookie::time::Duration) -> Duration {
 
 pub(crate) fn sessions(setup: &Setup, clock: &ManualClock) -> Sessions {
     let store = MemoryStore::builder().clock(clock.clone()).build();
-    let mut sessions = Sessions::builder(store).upkeep(None).without_log();
+    let mut sessions = Sessions::builder(store)
+        .cleanup_interval(None)
+        .without_log();
     if setup.has(Feature::OptIns) {
         sessions = sessions.timeouts(Timeouts::default().without_renewal());
     }

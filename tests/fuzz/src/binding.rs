@@ -68,7 +68,7 @@ fn encoded(proof: &str) -> String {
 async fn bound_session() -> (Sessions, String, String) {
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
-    let sessions = Sessions::builder(store).upkeep(None).build();
+    let sessions = Sessions::builder(store).cleanup_interval(None).build();
     let open = |presented: Presented, bound: &str| {
         sessions.open(presented.with_bound_cookies([bound.as_bytes()], WithoutProof::Anonymous))
     };

@@ -67,7 +67,9 @@ struct Application {
 
 impl Application {
     async fn start() -> Self {
-        let sessions = Sessions::builder(MemoryStore::new()).upkeep(None).build();
+        let sessions = Sessions::builder(MemoryStore::new())
+            .cleanup_interval(None)
+            .build();
         let secret = Secret::parse(SECRET).unwrap();
         let tokens = Tokens::builder(sessions.clone(), ISSUER, secret).claim("role");
         let signing_in = sessions.open(Presented::nothing());

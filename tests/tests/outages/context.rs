@@ -90,7 +90,7 @@ async fn the_cleanup_notifies_observers_within_the_system() {
             .observer(move |event: &Event| {
                 report.send((event.kind, System::is_registered())).unwrap();
             })
-            .upkeep(Some(Duration::from_millis(20)))
+            .cleanup_interval(Some(Duration::from_millis(20)))
             .build();
 
         sign_in_on_worker(&sessions).await;

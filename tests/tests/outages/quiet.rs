@@ -338,7 +338,9 @@ async fn the_cleanup_keeps_a_connection_open_unless_the_database_may_sleep(serve
     drop(sessions);
 
     let rarely = Some(3600 * SECOND);
-    let _sessions = Sessions::builder(site.store.clone()).upkeep(rarely).build();
+    let _sessions = Sessions::builder(site.store.clone())
+        .cleanup_interval(rarely)
+        .build();
     idle_for(5).await;
     let before = site.proxy.requests();
     idle_for(45).await;

@@ -105,7 +105,7 @@ impl Drop for Shop {
 
 async fn application(url: &str, limit: Duration) -> Sessions {
     let builder = Sessions::shared_builder(opened(url, limit).await);
-    builder.upkeep(None).build()
+    builder.cleanup_interval(None).build()
 }
 
 async fn write(session: SessionHandle) -> Result<(), SessionError> {

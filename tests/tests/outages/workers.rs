@@ -153,7 +153,9 @@ async fn connecting_the_cache_and_the_cleanup_outlive_the_runtime_that_started_t
         let builder = Sessions::builder(store.clone());
         (
             store,
-            builder.upkeep(Some(Duration::from_millis(20))).build(),
+            builder
+                .cleanup_interval(Some(Duration::from_millis(20)))
+                .build(),
         )
     };
     let (store, sessions) = thread::spawn(start).join().unwrap();

@@ -52,7 +52,7 @@ async fn serves_a_user(store: SharedStore) {
         .touch_interval(Duration::MAX)
         .visitor_bytes(usize::MAX)
         .limit(Some(limit))
-        .upkeep(Some(Duration::MAX))
+        .cleanup_interval(Some(Duration::MAX))
         .build();
     let secret = Secret::parse(SECRET).unwrap();
     let tokens = Tokens::builder(sessions.clone(), "https://api.example.com", secret)

@@ -72,7 +72,7 @@ fn memory(clock: &ManualClock) -> SharedStore {
 }
 
 fn tokens_of(sessions: SessionsBuilder) -> Tokens {
-    let sessions = sessions.upkeep(None).build();
+    let sessions = sessions.cleanup_interval(None).build();
     let secret = Secret::parse(SECRET).unwrap();
     let tokens = Tokens::builder(sessions, "https://api.example.com", secret);
     tokens.life(TOKEN_LIFE).build().unwrap()

@@ -80,7 +80,7 @@ pub(super) struct Scene {
 impl Scene {
     pub(super) async fn new(client: Client, handle: Handle) -> Self {
         let db = Db::default();
-        let world = World::with(|builder| builder.users(SlowDb(db.clone())).upkeep(None));
+        let world = World::with(|builder| builder.users(SlowDb(db.clone())).cleanup_interval(None));
 
         let mut laptops = Vec::new();
         for user in ["alice", "bob"] {

@@ -26,7 +26,7 @@ async fn the_token_is_judged_by_the_time_after_the_suspend() {
     facts.clock = ClockSource::Server;
     let sleeper = Sessions::builder(Intercept::new(world.store.clone(), OnServer(facts)))
         .wall_clock(world.clock.clone())
-        .upkeep(None)
+        .cleanup_interval(None)
         .build();
     sleeper.begin_sign_in("bob").await.unwrap();
 

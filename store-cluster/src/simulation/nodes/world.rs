@@ -208,7 +208,7 @@ impl World {
 
         let sessions = Sessions::builder(store.clone())
             .clock(Arc::clone(&machine.clock))
-            .upkeep(None);
+            .cleanup_interval(None);
         machine.process = Some(Process {
             store,
             sessions: runtime.block_on(async { sessions.build() }),

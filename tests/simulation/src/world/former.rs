@@ -37,7 +37,9 @@ impl World<'_> {
 
 /// Returns the cookie that a former one is exchanged for, which is the same on every store.
 pub(crate) async fn exchanged(cookie: &str) -> String {
-    let sessions = Sessions::builder(MemoryStore::new()).upkeep(None).build();
+    let sessions = Sessions::builder(MemoryStore::new())
+        .cleanup_interval(None)
+        .build();
     let adoption = Adoption::new(LIFETIME, |cookie: String| ready(Ok(find(&cookie))));
     let session =
         sessions.open(Presented::nothing().with_adoptable(&adoption, [cookie.as_bytes()]));

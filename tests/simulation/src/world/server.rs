@@ -143,7 +143,12 @@ impl World<'_> {
         };
         let store = self.sharded(shards, &|number| self.connect(0, number));
         let sessions = Sessions::shared_builder(store);
-        Some(sessions.clock(self.clock.clone()).upkeep(None).build())
+        Some(
+            sessions
+                .clock(self.clock.clone())
+                .cleanup_interval(None)
+                .build(),
+        )
     }
 
     pub(crate) fn timeouts(&self, lifetime: Lifetime) -> Timeouts {
