@@ -43,7 +43,7 @@ pub(crate) fn open(
         }
     };
 
-    let mut usual = with_keys(config, sessions, &secret)?.life(config.token_life);
+    let mut usual = with_keys(config, sessions, &secret)?.lifetime(config.token_life);
     if let Some(window) = config.token_window {
         usual = usual.window(window);
     }
@@ -52,7 +52,7 @@ pub(crate) fn open(
     }
 
     let brief = with_keys(config, sessions, &secret)?
-        .life(BRIEF_LIFE)
+        .lifetime(BRIEF_LIFE)
         .window(Duration::ZERO);
     Ok(Issuers {
         usual: usual.build()?,

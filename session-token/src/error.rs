@@ -140,8 +140,8 @@ pub enum InvalidTokens {
     /// The window in which a refresh token can be repeated is longer than a twentieth of an access
     /// token's lifetime.
     #[error(
-        "the window for repeats must be at most a twentieth of an access token's life: lengthen \
-         `life`, or call `forgive_lost_answers` instead"
+        "the window for repeats must be at most a twentieth of an access token's lifetime: \
+         lengthen `lifetime`, or call `forgive_lost_answers` instead"
     )]
     Window,
     /// Two public keys have the same `kid`.

@@ -25,7 +25,7 @@ pub struct TokensBuilder {
     client: String,
     accepted_clients: Vec<String>,
     claims: Claims,
-    life: Duration,
+    lifetime: Duration,
     window: Option<Duration>,
     forgive: bool,
     /// The secrets. The first one signs, and all of them verify.
@@ -43,7 +43,7 @@ impl TokensBuilder {
             client: "app".to_owned(),
             accepted_clients: Vec::new(),
             claims: Claims::default(),
-            life: Duration::from_secs(600),
+            lifetime: Duration::from_secs(600),
             window: None,
             forgive: false,
             signer: Signer::Secret(secret.clone()),
@@ -79,10 +79,17 @@ impl TokensBuilder {
     /// a fifth, is cut off, so that nobody can predict when a client will refresh. A lifetime
     /// below the default also shortens the [`window`](Self::window).
     #[must_use]
-    #[doc(alias = "lifetime", alias = "ttl")]
-    pub const fn life(mut self, life: Duration) -> Self {
-        self.life = life;
+    #[doc(alias = "ttl")]
+    pub const fn lifetime(mut self, lifetime: Duration) -> Self {
+        self.lifetime = lifetime;
         self
+    }
+
+    /// The former name of [`lifetime`](Self::lifetime).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn life(self, lifetime: Duration) -> Self {
+        self.lifetime(lifetime)
     }
 
     /// Sets how long after its first use a refresh token still gives the same successor, so that a
@@ -179,13 +186,13 @@ impl TokensBuilder {
         }
         self.claims.check(&self.sessions)?;
 
-        if self.life < Duration::from_secs(1) {
+        if self.lifetime < Duration::from_secs(1) {
             return Err(InvalidTokens::Life);
         }
 
         // In the window, a thief can use a refresh token a second time, so it must be much shorter
-        // than a token's life.
-        let longest = self.life / 20;
+        // than a token's lifetime.
+        let longest = self.lifetime / 20;
         let window = self.window.unwrap_or(WINDOW.min(longest));
         if window > longest {
             return Err(InvalidTokens::Window);
@@ -212,7 +219,7 @@ impl TokensBuilder {
                 client: self.client,
                 accepted_clients: self.accepted_clients,
                 claims: self.claims,
-                life: self.life,
+                lifetime: self.lifetime,
                 is_window_shortened: self.window.is_none() && window < WINDOW,
                 repeats: Repeats {
                     window,

@@ -52,9 +52,9 @@ pub(crate) struct Shared {
     /// The client's previous or next names.
     pub(crate) accepted_clients: Vec<String>,
     pub(crate) claims: Claims,
-    pub(crate) life: Duration,
+    pub(crate) lifetime: Duration,
     pub(crate) repeats: Repeats,
-    /// `true` if a short `life` has cut the default window, which the application may not know.
+    /// `true` if a short `lifetime` has cut the default window, which the application may not know.
     pub(crate) is_window_shortened: bool,
     pub(crate) secrets: Vec<Secret>,
     pub(crate) signer: Signer,
@@ -334,7 +334,7 @@ impl Tokens {
     /// Queries the store's time if it is in doubt. Otherwise `verify` might refuse a new token at
     /// once, which a client would take for a sign-out.
     async fn require_time(&self) -> Result<(), TokenError> {
-        let tolerance = self.shared.life / 2;
+        let tolerance = self.shared.lifetime / 2;
         Ok(self.sessions.sync_after_suspend(tolerance).await?)
     }
 
@@ -364,7 +364,7 @@ impl Tokens {
         // outlives its session.
         let (token_id, jitter) = self.id_and_jitter();
         let now = self.sessions.now();
-        let expires_at = (now + (shared.life - jitter)).min(session_end);
+        let expires_at = (now + (shared.lifetime - jitter)).min(session_end);
 
         let auth_time = seconds(identity.authenticated_at);
         let factors: BTreeMap<_, _> = identity
@@ -433,7 +433,7 @@ impl Tokens {
         let [.., high, low] = *id.as_bytes();
         // In 65,536ths.
         let fraction = u32::from(u16::from_be_bytes([high, low]));
-        let jitter = self.shared.life / 5 / (1 << 16) * fraction;
+        let jitter = self.shared.lifetime / 5 / (1 << 16) * fraction;
         (URL_SAFE_NO_PAD.encode(id.as_bytes()), jitter)
     }
 }

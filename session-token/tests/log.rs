@@ -46,7 +46,7 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
     let tokens = builder(SECRET).build().unwrap();
     let other_server = builder(OTHER).build().unwrap();
 
-    let brief = || builder(SECRET).life(Duration::from_secs(60));
+    let brief = || builder(SECRET).lifetime(Duration::from_secs(60));
     let window = Duration::from_secs(3);
     for aware in [brief().forgive_lost_answers(), brief().window(window)] {
         phone(&aware.build().unwrap(), Some(Timeouts::default())).await;

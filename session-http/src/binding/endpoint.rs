@@ -54,11 +54,11 @@ impl Binding {
         let proved = match (id.as_ref(), proof.and_then(dbsc::registration)) {
             (Some(Ok(id)), _) => {
                 let verify = proof.map(|proof| |key: &str| dbsc::signed_challenge(proof, key));
-                sessions.prove(*id, verify, self.life).await
+                sessions.prove(*id, verify, self.lifetime).await
             }
             // A malformed id names no session, so the browser can stop refreshing it.
             (Some(Err(_)), _) => Ok(Proved::Ended),
-            (None, Some((key, challenge))) => sessions.bind(&challenge, &key, self.life).await,
+            (None, Some((key, challenge))) => sessions.bind(&challenge, &key, self.lifetime).await,
             (None, None) => Ok(Proved::Refused),
         };
 
@@ -66,7 +66,9 @@ impl Binding {
         let mut response = match proved {
             Ok(Proved::Cookie(id, value)) => {
                 let mut response = instructions(&self.describe(id, transport, head));
-                let cookie = transport.cookie.companion(Marker::Bound, &value, self.life);
+                let cookie = transport
+                    .cookie
+                    .companion(Marker::Bound, &value, self.lifetime);
                 response
                     .headers_mut()
                     .extend(cookie.map(|cookie| (SET_COOKIE, cookie)));

@@ -32,14 +32,14 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// use session_http::{Binding, Transport};
 /// # use std::time::Duration;
 ///
-/// let binding = Binding::new().with_life(Duration::from_secs(5 * 60))?;
+/// let binding = Binding::new().with_lifetime(Duration::from_secs(5 * 60))?;
 /// let transport = Transport::new().with_binding(binding);
 /// # Ok::<(), session_http::InvalidBinding>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "DBSC", alias = "device bound", alias = "cookie theft")]
 pub struct Binding {
-    life: Duration,
+    lifetime: Duration,
     path: String,
     initiators: Vec<String>,
 }
@@ -69,7 +69,7 @@ impl std::fmt::Debug for InvalidBinding {
 impl Default for Binding {
     fn default() -> Self {
         Self {
-            life: 10 * MINUTE,
+            lifetime: 10 * MINUTE,
             path: "/session/binding".to_owned(),
             initiators: Vec::new(),
         }
@@ -83,16 +83,26 @@ impl Binding {
         Self::default()
     }
 
-    /// Sets the life of the bound cookie. A copy of both cookies works for this long plus 30 s.
+    /// Sets the lifetime of the bound cookie. A copy of both cookies works for this long plus 30 s.
     ///
     /// # Errors
     ///
     /// If it is under 5 minutes, or over a day.
-    pub fn with_life(self, life: Duration) -> Result<Self, InvalidBinding> {
-        if !(5 * MINUTE..=24 * 60 * MINUTE).contains(&life) {
+    pub fn with_lifetime(self, lifetime: Duration) -> Result<Self, InvalidBinding> {
+        if !(5 * MINUTE..=24 * 60 * MINUTE).contains(&lifetime) {
             return Err(InvalidBinding::Life);
         }
-        Ok(Self { life, ..self })
+        Ok(Self { lifetime, ..self })
+    }
+
+    /// The former name of [`with_lifetime`](Self::with_lifetime).
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::with_lifetime`].
+    #[doc(hidden)]
+    pub fn with_life(self, lifetime: Duration) -> Result<Self, InvalidBinding> {
+        self.with_lifetime(lifetime)
     }
 
     /// Sets the path on which the middleware itself answers the browser's `POST`s. Requests for it

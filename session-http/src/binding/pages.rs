@@ -25,7 +25,7 @@ use crate::response::problem::Problem;
 use crate::transport::Transport;
 
 const REGISTRATION: HeaderName = HeaderName::from_static("secure-session-registration");
-/// The life of the marker that tells a reload from the user's own request. It is not removed
+/// The lifetime of the marker that tells a reload from the user's own request. It is not removed
 /// sooner, because redirects after the reload belong to the link, too.
 const RELOAD: Duration = Duration::from_secs(10);
 /// The page that reloads itself. It needs the script if the address has a fragment, because the

@@ -62,7 +62,7 @@ async fn a_token_lives_for_at_least_expires_in() {
 
 #[tokio::test]
 async fn no_token_outlives_its_session() {
-    let world = World::with(|tokens| tokens.life(std::time::Duration::MAX));
+    let world = World::with(|tokens| tokens.lifetime(std::time::Duration::MAX));
     let session = world.signed_in().await;
     let response = world.tokens.issue(&session).await.unwrap();
     let token = world.tokens.verify(&response.access_token).unwrap();

@@ -61,16 +61,16 @@ fn claims_that_are_not_the_applications_to_make_are_refused() {
 #[test]
 fn a_window_is_at_most_a_twentieth_of_the_life_and_can_be_none() {
     let seconds = Duration::from_secs;
-    assert_eq!(refusal(|it| it.life(seconds(10))), None);
+    assert_eq!(refusal(|it| it.lifetime(seconds(10))), None);
     assert_eq!(
-        refusal(|it| it.life(seconds(600)).window(seconds(30))),
+        refusal(|it| it.lifetime(seconds(600)).window(seconds(30))),
         None
     );
     assert_eq!(refusal(|it| it.window(Duration::ZERO)), None);
-    let long = refusal(|it| it.life(seconds(600)).window(seconds(31)));
+    let long = refusal(|it| it.lifetime(seconds(600)).window(seconds(31)));
     assert_eq!(long, Some(InvalidTokens::Window));
     assert_eq!(
-        refusal(|it| it.life(Duration::ZERO)),
+        refusal(|it| it.lifetime(Duration::ZERO)),
         Some(InvalidTokens::Life)
     );
     assert_eq!(refusal(|it| it.audience("")), Some(InvalidTokens::Empty));

@@ -62,7 +62,7 @@ impl Counters {
             | Refusal::Cluster
             | Refusal::Version
             | Refusal::Sharding
-            | Refusal::TicketLife
+            | Refusal::TicketLifetime
             | Refusal::MaxSkew
             | Refusal::Later(_) => self.0.lock().handshake += 1,
             Refusal::Clock => self.0.lock().clock += 1,

@@ -46,7 +46,7 @@ pub(crate) enum Channel {
 pub(crate) struct ClusterTerms {
     /// The [fingerprint](session_core::store::Sharding::fingerprint) of the sharding.
     pub(crate) sharding: [u8; 8],
-    pub(crate) ticket_life: Duration,
+    pub(crate) ticket_lifetime: Duration,
     /// The maximum difference between the clocks of two nodes.
     pub(crate) max_skew: Duration,
 }
@@ -80,8 +80,8 @@ pub(crate) enum Refusal {
     Clock,
     #[error("its `sharding` differs")]
     Sharding,
-    #[error("its `ticket_life` differs")]
-    TicketLife,
+    #[error("its `ticket_lifetime` differs")]
+    TicketLifetime,
     #[error("its `max_skew` differs")]
     MaxSkew,
     #[error("it is the same node")]
@@ -105,7 +105,7 @@ impl Refusal {
         Self::Version,
         Self::Clock,
         Self::Sharding,
-        Self::TicketLife,
+        Self::TicketLifetime,
         Self::MaxSkew,
         Self::SameNode,
         Self::Retired,
@@ -163,7 +163,7 @@ impl Handshake {
         out.extend_from_slice(&self.peer.started_at().as_millis().to_be_bytes());
         out.extend_from_slice(&self.wall.as_millis().to_be_bytes());
         out.extend_from_slice(&self.terms.sharding);
-        for duration in [self.terms.ticket_life, self.terms.max_skew] {
+        for duration in [self.terms.ticket_lifetime, self.terms.max_skew] {
             let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
             out.extend_from_slice(&millis.to_be_bytes());
         }
@@ -210,7 +210,7 @@ impl Handshake {
         let wall = Timestamp::from_millis(from.fixed().ok()?);
         let terms = ClusterTerms {
             sharding: from.array().ok()?,
-            ticket_life: Duration::from_millis(from.fixed().ok()?),
+            ticket_lifetime: Duration::from_millis(from.fixed().ok()?),
             max_skew: Duration::from_millis(from.fixed().ok()?),
         };
 
@@ -257,8 +257,8 @@ impl Handshake {
         if self.terms.sharding != other.terms.sharding {
             return Err(Refusal::Sharding);
         }
-        if self.terms.ticket_life != other.terms.ticket_life {
-            return Err(Refusal::TicketLife);
+        if self.terms.ticket_lifetime != other.terms.ticket_lifetime {
+            return Err(Refusal::TicketLifetime);
         }
         let max_skew = self.terms.max_skew;
         if max_skew != other.terms.max_skew {
@@ -311,7 +311,7 @@ mod tests {
             wall: Timestamp::from_millis(50_000),
             terms: ClusterTerms {
                 sharding: [1; 8],
-                ticket_life: Duration::from_secs(600),
+                ticket_lifetime: Duration::from_secs(600),
                 max_skew: SKEW,
             },
             search: None,
@@ -451,7 +451,9 @@ mod tests {
 
         refuses(Refusal::Cluster, |other| other.cluster = "staging".into());
         refuses(Refusal::Sharding, |other| other.terms.sharding = [2; 8]);
-        refuses(Refusal::TicketLife, |other| other.terms.ticket_life /= 2);
+        refuses(Refusal::TicketLifetime, |other| {
+            other.terms.ticket_lifetime /= 2
+        });
         refuses(Refusal::MaxSkew, |other| other.terms.max_skew *= 2);
         refuses(Refusal::SameNode, |other| other.peer.incarnation = 1);
     }

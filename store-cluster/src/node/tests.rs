@@ -108,7 +108,7 @@ fn silent_peer() -> Bare {
     Bare::with(|local| {
         let facts = StoreFacts::new("facts");
         local.terms.sharding = facts.sharding.fingerprint();
-        local.terms.ticket_life = facts.ticket_life;
+        local.terms.ticket_lifetime = facts.ticket_life;
         local.clock = Arc::new(SystemClock);
     })
 }
@@ -260,7 +260,7 @@ async fn nodes_whose_options_have_fractions_of_a_millisecond_accept_each_other()
     let start = async |seed| {
         let builder = builder(seed)
             .max_skew(Duration::from_micros(10_000_500))
-            .ticket_life(Duration::from_micros(600_000_500));
+            .ticket_lifetime(Duration::from_micros(600_000_500));
         builder.start().await.unwrap()
     };
 

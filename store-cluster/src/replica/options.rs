@@ -18,7 +18,7 @@ pub(crate) struct ReplicaOptions {
     pub(crate) incarnation: Incarnation,
     pub(crate) sharding: Sharding,
     pub(crate) bounds: Bounds,
-    pub(crate) ticket_life: Duration,
+    pub(crate) ticket_lifetime: Duration,
     /// The longest lifetime of a session. Fences are kept for as long.
     pub(crate) max_lifetime: Duration,
     /// The greatest difference between the wall clocks of two nodes.
@@ -49,7 +49,7 @@ impl ReplicaOptions {
             incarnation,
             sharding: Sharding::default(),
             bounds: Bounds::default(),
-            ticket_life: TICKET_LIFE,
+            ticket_lifetime: TICKET_LIFE,
             max_lifetime: Timeouts::MAX_ABSOLUTE,
             max_skew: Duration::from_secs(60),
             max_sessions: usize::MAX,

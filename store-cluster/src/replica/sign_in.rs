@@ -96,7 +96,7 @@ impl Replica {
         let seen = Revokes::from_bytes(ticket.fence().as_bytes())?;
         let fence = self.fences.get(ticket.subject());
         let is_revoked = fence.is_some_and(|fence| !fence.revokes.is_within(&seen));
-        let is_stale = ticket.is_stale(now.wall, self.options.ticket_life);
+        let is_stale = ticket.is_stale(now.wall, self.options.ticket_lifetime);
         (!is_revoked && !is_stale).then_some(seen)
     }
 

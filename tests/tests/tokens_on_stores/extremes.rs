@@ -56,7 +56,7 @@ async fn serves_a_user(store: SharedStore) {
         .build();
     let secret = Secret::parse(SECRET).unwrap();
     let tokens = Tokens::builder(sessions.clone(), "https://api.example.com", secret)
-        .life(Duration::MAX)
+        .lifetime(Duration::MAX)
         .window(Duration::MAX / 20)
         .build()
         .unwrap();
@@ -104,7 +104,7 @@ async fn in_memory_and_its_layers() {
     let memory = MemoryStore::builder()
         .max_sessions(usize::MAX)
         .max_bytes(usize::MAX)
-        .ticket_life(Duration::MAX)
+        .ticket_lifetime(Duration::MAX)
         .bounds(UNBOUNDED)
         .build();
     serves_a_user(Arc::new(memory.clone())).await;
@@ -120,7 +120,7 @@ async fn on_redis() {
     let server = RedisServer::start(&[]);
     let builder = RedisStore::builder(&server.url())
         .timeout(Duration::MAX)
-        .ticket_life(Duration::MAX)
+        .ticket_lifetime(Duration::MAX)
         .bounds(UNBOUNDED);
 
     serves_a_user(Arc::new(builder.clone().connect().await.unwrap())).await;
@@ -142,7 +142,7 @@ async fn on_postgres() {
     let builder = schema
         .builder()
         .timeout(Duration::MAX)
-        .ticket_life(Duration::MAX)
+        .ticket_lifetime(Duration::MAX)
         .bounds(UNBOUNDED);
     builder.migrate().await.unwrap();
 
@@ -159,7 +159,7 @@ async fn on_mysql() {
     let builder = tables
         .builder()
         .timeout(Duration::MAX)
-        .ticket_life(Duration::MAX)
+        .ticket_lifetime(Duration::MAX)
         .bounds(UNBOUNDED);
     builder.migrate().await.unwrap();
 
@@ -176,7 +176,7 @@ async fn on_sqlite() {
     let builder = file
         .builder()
         .timeout(Duration::MAX)
-        .ticket_life(Duration::MAX)
+        .ticket_lifetime(Duration::MAX)
         .bounds(UNBOUNDED);
 
     for size in [0, usize::MAX] {
@@ -242,7 +242,7 @@ async fn in_a_cluster() {
     let [node, _other] = cluster::nodes(&Authority::new(), |builder| {
         builder
             .timeout(Duration::MAX)
-            .ticket_life(Duration::MAX)
+            .ticket_lifetime(Duration::MAX)
             .max_skew(Duration::MAX)
             .forget_after(Duration::MAX)
             .max_sessions(usize::MAX)

@@ -75,7 +75,7 @@ fn tokens_of(sessions: SessionsBuilder) -> Tokens {
     let sessions = sessions.cleanup_interval(None).build();
     let secret = Secret::parse(SECRET).unwrap();
     let tokens = Tokens::builder(sessions, "https://api.example.com", secret);
-    tokens.life(TOKEN_LIFE).build().unwrap()
+    tokens.lifetime(TOKEN_LIFE).build().unwrap()
 }
 
 struct Site {

@@ -40,9 +40,15 @@ macro_rules! __shared_options {
         /// Sets the lifetime of a ticket: the time that a sign-in may take from the check of the
         /// credentials to its last step, 10 minutes by default. It must be the same on every server
         /// that uses these sessions.
-        pub const fn ticket_life(mut self, life: ::std::time::Duration) -> Self {
-            self.facts.ticket_life = life;
+        pub const fn ticket_lifetime(mut self, lifetime: ::std::time::Duration) -> Self {
+            self.facts.ticket_life = lifetime;
             self
+        }
+
+        /// The former name of [`ticket_lifetime`](Self::ticket_lifetime).
+        #[doc(hidden)]
+        pub const fn ticket_life(self, lifetime: ::std::time::Duration) -> Self {
+            self.ticket_lifetime(lifetime)
         }
 
         /// Reads the time from `clock`, in tests. Every store that uses the same sessions must read

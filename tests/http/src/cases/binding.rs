@@ -378,7 +378,11 @@ async fn routes_and_lists_know_which_devices_are_bound(given: Given) {
 }
 
 async fn settings_that_cannot_work_are_refused(given: Given) {
-    assert!(Binding::new().with_life(Duration::from_secs(299)).is_err());
+    assert!(
+        Binding::new()
+            .with_lifetime(Duration::from_secs(299))
+            .is_err()
+    );
     for path in ["", "binding", "//evil.example", "/a\"b"] {
         assert!(Binding::new().with_path(path).is_err(), "{path}");
     }

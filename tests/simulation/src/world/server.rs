@@ -186,7 +186,7 @@ impl World<'_> {
             transport = transport.with_adoption(tokens.sessions(), former::COOKIE, adoption);
         }
         match self.setup.has(Feature::Binding) {
-            true => transport.with_binding(Binding::new().with_life(BOUND_LIFE).unwrap()),
+            true => transport.with_binding(Binding::new().with_lifetime(BOUND_LIFE).unwrap()),
             false => transport,
         }
     }
