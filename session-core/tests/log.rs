@@ -256,7 +256,7 @@ async fn entries_that_a_sign_out_cannot_keep_are_reported() {
         session.insert("draft", &"x".repeat(len)).await.unwrap();
 
         let all = session_core::Keep::All;
-        session.destroy_keeping(all).await.unwrap();
+        session.sign_out_keeping(all).await.unwrap();
         assert_eq!(Log::take().contains("were dropped"), is_dropped);
     }
 }

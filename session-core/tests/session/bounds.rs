@@ -47,7 +47,7 @@ async fn a_sign_out_makes_no_visitors_session_over_its_bound() {
     }
     world.answer(&session, &mut jar).await;
     let session = world.request(&jar);
-    session.destroy_keeping(Keep::All).await.unwrap();
+    session.sign_out_keeping(Keep::All).await.unwrap();
     world.answer(&session, &mut jar).await;
     let kept = world.request(&jar).record().await.unwrap();
     let bytes = kept.map_or(0, |record| record.as_bytes().len());

@@ -153,7 +153,7 @@ async fn messages_in_one_entry_are_shown_and_its_name_still_keeps_all() {
     session.insert("n", &1).await.unwrap();
     session.flash("New.").await.unwrap();
     let keep = Keep::Keys(vec!["flashes".to_owned()]);
-    session.destroy_keeping(keep).await.unwrap();
+    session.sign_out_keeping(keep).await.unwrap();
     world.answer(&session, &mut jar).await;
     let next = world.request(&jar);
     assert_eq!(next.flashes().await.unwrap(), ["Old.", "New."]);

@@ -83,7 +83,7 @@ async fn signing_out_during_impersonation_signs_out_the_impersonator() {
     let mut jar = world.impersonating("bob", "alice").await;
     let session = world.request(&jar);
     session
-        .destroy_keeping(session_core::Keep::All)
+        .sign_out_keeping(session_core::Keep::All)
         .await
         .unwrap();
     world.answer(&session, &mut jar).await;

@@ -49,7 +49,7 @@ enum Act {
     Renew,
     SignIn,
     Destroy,
-    DestroyKeeping,
+    SignOutKeeping,
     KeepTicket,
     SignOutOthers,
     SignOutEverywhere,
@@ -64,7 +64,7 @@ const ACTS: [Act; 12] = [
     Act::SignIn,
     Act::SignIn,
     Act::Destroy,
-    Act::DestroyKeeping,
+    Act::SignOutKeeping,
     Act::KeepTicket,
     Act::SignOutOthers,
     Act::SignOutEverywhere,
@@ -87,7 +87,7 @@ impl Act {
                 Err(_) => false,
             },
             Self::Destroy => session.destroy().await.is_ok(),
-            Self::DestroyKeeping => session.destroy_keeping(Keep::All).await.is_ok(),
+            Self::SignOutKeeping => session.sign_out_keeping(Keep::All).await.is_ok(),
             Self::KeepTicket => match ticket().await {
                 Ok(ticket) => session.keep_ticket(&ticket).await.is_ok(),
                 Err(_) => false,
@@ -195,7 +195,7 @@ async fn with_a_thief(seed: u64, failing: u32) -> Result<(), String> {
         for (act, id, _) in answered.iter().flat_map(|it| &it.acts).filter(|it| it.2) {
             for cookie in cookies.iter_mut().filter(|it| it.refused_since.is_none()) {
                 let is_refused = match act {
-                    Act::Renew | Act::Destroy | Act::DestroyKeeping => Some(cookie.id) == *id,
+                    Act::Renew | Act::Destroy | Act::SignOutKeeping => Some(cookie.id) == *id,
                     Act::SignOutOthers | Act::SignOutEverywhere => id.is_some(),
                     _ => false,
                 };

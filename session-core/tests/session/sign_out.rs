@@ -232,7 +232,7 @@ async fn a_write_after_a_sign_out_begins_a_new_session_and_named_entries_can_sta
 
     let session = world.request(&jar);
     let keep = Keep::Keys(vec!["cart".to_owned()]);
-    session.destroy_keeping(keep).await.unwrap();
+    session.sign_out_keeping(keep).await.unwrap();
     session.insert("flash", &3).await.unwrap();
     world.answer(&session, &mut jar).await;
 
@@ -252,7 +252,7 @@ async fn what_a_sign_out_keeps_outlives_a_handler_that_fails() {
     world.write(&mut jar, "cart", 1).await;
 
     let session = world.request(&jar);
-    session.destroy_keeping(Keep::All).await.unwrap();
+    session.sign_out_keeping(Keep::All).await.unwrap();
     let commit = session.commit(HandlerOutcome::Failed).await;
     jar.take(&commit, &world.sessions);
 
@@ -278,7 +278,7 @@ async fn a_remote_sign_out_after_a_lost_response_leads_to_a_new_session() {
     assert!(written.is_ok(), "{written:?}");
 }
 
-/// Entries written before `destroy_keeping` stay, with or without a cookie.
+/// Entries written before `sign_out_keeping` stay, with or without a cookie.
 #[tokio::test]
 async fn a_sign_out_without_a_cookie_keeps_what_it_was_told_to_keep() {
     let world = World::new();
@@ -286,7 +286,7 @@ async fn a_sign_out_without_a_cookie_keeps_what_it_was_told_to_keep() {
 
     let session = world.request(&jar);
     session.insert("language", &1).await.unwrap();
-    session.destroy_keeping(Keep::All).await.unwrap();
+    session.sign_out_keeping(Keep::All).await.unwrap();
     world.answer(&session, &mut jar).await;
 
     assert_eq!(world.read(&mut jar, "language").await, Some(1));

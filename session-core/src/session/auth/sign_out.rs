@@ -46,7 +46,7 @@ impl SessionHandle {
     #[doc(alias = "purge")]
     #[doc(alias = "logout", alias = "log_out")]
     pub async fn sign_out(&self) -> Result<(), SessionError> {
-        self.destroy_keeping(Keep::None).await
+        self.sign_out_keeping(Keep::None).await
     }
 
     /// Use [`sign_out`](Self::sign_out), which does the same.
@@ -68,7 +68,7 @@ impl SessionHandle {
     /// # test_example::alice(async |session| {
     /// session.insert("language", &"de").await?;
     /// session.insert("orders", &[17, 18]).await?;
-    /// session.destroy_keeping(Keep::Keys(vec!["language".to_owned()])).await?;
+    /// session.sign_out_keeping(Keep::Keys(vec!["language".to_owned()])).await?;
     /// assert_eq!(session.names().await?, ["language"]);
     /// # Ok(()) });
     /// ```
@@ -76,7 +76,7 @@ impl SessionHandle {
     /// # Errors
     ///
     /// As [`SessionHandle::sign_out`].
-    pub async fn destroy_keeping(&self, keep: Keep) -> Result<(), SessionError> {
+    pub async fn sign_out_keeping(&self, keep: Keep) -> Result<(), SessionError> {
         self.refuse_prefetch()?;
         let loaded = match self.load().await {
             // The session is known, and ending it needs no proof of its device's key.
@@ -109,6 +109,16 @@ impl SessionHandle {
             session.store_pending().await
         })
         .await
+    }
+
+    /// The former name of [`sign_out_keeping`](Self::sign_out_keeping).
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::sign_out_keeping`].
+    #[doc(hidden)]
+    pub async fn destroy_keeping(&self, keep: Keep) -> Result<(), SessionError> {
+        self.sign_out_keeping(keep).await
     }
 
     /// Signs the request out, with the entries to `keep` as its pending edits. Returns the session

@@ -224,7 +224,7 @@ impl Mirror {
                 // The user is signed out even if the remaining entries are refused.
                 let edited = self.edit(&before, &after);
                 let keep = edited.as_ref().map_or(Keep::None, |()| Keep::All);
-                Box::pin(session.destroy_keeping(keep)).await.and(edited)?;
+                Box::pin(session.sign_out_keeping(keep)).await.and(edited)?;
             }
             // The same user as before, or still nobody.
             _ => {
@@ -390,7 +390,7 @@ impl Mirror {
             })
         });
         if is_of_another {
-            session.destroy_keeping(Keep::All).await?;
+            session.sign_out_keeping(Keep::All).await?;
         }
 
         // The edits go to the new session alone: the old cookie must never open the user's entry.

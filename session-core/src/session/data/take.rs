@@ -39,7 +39,7 @@ impl SessionHandle {
     ///
     /// # Limits
     ///
-    /// - It is once for each session. A sign-in and [`destroy_keeping`](Self::destroy_keeping) copy
+    /// - It is once for each session. A sign-in and [`sign_out_keeping`](Self::sign_out_keeping) copy
     ///   entries to a new one, where the value can be taken again.
     /// - A prefetch takes the value like any other request.
     /// - A concurrent `get` and `insert` can write the value back. Change it only with `update`.

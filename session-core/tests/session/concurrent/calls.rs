@@ -91,7 +91,7 @@ pub(super) const CALLS: &[Call] = &calls! { |session, request|
     "stop_acting" => session.stop_acting().await?,
     "web_view_code" => request.send_code(as_alice(session).await?.web_view_code().await?),
     "sign_out" => session.sign_out().await?,
-    "destroy_keeping" => session.destroy_keeping(Keep::All).await?,
+    "sign_out_keeping" => session.sign_out_keeping(Keep::All).await?,
     "sign_out_device" => _ = as_alice(session).await?.sign_out_device(request.laptop).await?,
     "sign_out_others" => _ = as_alice(session).await?.sign_out_others().await?,
     "sign_out_everywhere" => _ = as_alice(session).await?.sign_out_everywhere().await?,

@@ -51,7 +51,7 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
         is_slow: false,
         applies: |pair, _| {
             pair.has(&["refresh_once"], SIGN_INS)
-                || pair.has(&["refresh_once"], &["destroy_keeping"])
+                || pair.has(&["refresh_once"], &["sign_out_keeping"])
         },
     },
     Exception {
