@@ -48,7 +48,7 @@ pub(crate) fn open(
         usual = usual.window(window);
     }
     if config.forgive_lost_answers {
-        usual = usual.forgive_lost_answers();
+        usual = usual.allow_lost_responses();
     }
 
     let brief = with_keys(config, sessions, &secret)?

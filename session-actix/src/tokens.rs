@@ -32,7 +32,7 @@
 //! // `sessions` are built with `.users(db)`.
 //! let tokens = Tokens::builder(sessions.clone(), "https://api.example.com", secret)
 //!     .claims_from(|user: &User| MyClaims { role: user.role.to_string() })
-//!     .forgive_lost_answers()
+//!     .allow_lost_responses()
 //!     .build()?;
 //! let app = App::new()
 //!     .route("/sign-in", web::post().to(sign_in))

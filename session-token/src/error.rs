@@ -141,7 +141,7 @@ pub enum InvalidTokens {
     /// token's lifetime.
     #[error(
         "the window for repeats must be at most a twentieth of an access token's lifetime: \
-         lengthen `lifetime`, or call `forgive_lost_answers` instead"
+         lengthen `lifetime`, or call `allow_lost_responses` instead"
     )]
     Window,
     /// Two public keys have the same `kid`.

@@ -108,10 +108,16 @@ impl TokensBuilder {
     /// response was lost an hour ago stays signed in. A thief is then detected one or two refreshes
     /// later.
     #[must_use]
-    #[doc(alias = "lost response")]
-    pub const fn forgive_lost_answers(mut self) -> Self {
+    pub const fn allow_lost_responses(mut self) -> Self {
         self.forgive = true;
         self
+    }
+
+    /// The former name of [`allow_lost_responses`](Self::allow_lost_responses).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn forgive_lost_answers(self) -> Self {
+        self.allow_lost_responses()
     }
 
     /// Sets the audience of the access tokens. The default is the issuer itself. This application

@@ -180,7 +180,7 @@ impl Tokens {
 
     /// Exchanges a refresh token for new tokens. A token that was used before ends its session,
     /// unless the response may have been lost: see [`TokensBuilder::window`] and
-    /// [`TokensBuilder::forgive_lost_answers`].
+    /// [`TokensBuilder::allow_lost_responses`].
     ///
     /// # Errors
     ///

@@ -55,7 +55,7 @@ pub(crate) fn of_short_window(window: Duration) {
         tracing::warn!(
             ?window,
             "access tokens are so short-lived that a client has less than 30 s to repeat a refresh \
-             whose response was lost, and is signed out after that: call `forgive_lost_answers`, \
+             whose response was lost, and is signed out after that: call `allow_lost_responses`, \
              or confirm this time with `window`"
         );
     });

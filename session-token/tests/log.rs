@@ -48,7 +48,7 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
 
     let brief = || builder(SECRET).lifetime(Duration::from_secs(60));
     let window = Duration::from_secs(3);
-    for aware in [brief().forgive_lost_answers(), brief().window(window)] {
+    for aware in [brief().allow_lost_responses(), brief().window(window)] {
         phone(&aware.build().unwrap(), Some(Timeouts::default())).await;
     }
     let brief = brief().build().unwrap();
@@ -89,7 +89,7 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
     for remedy in [
         ".timeouts(",
         "Tokens::sign_out_others",
-        "TokensBuilder::forgive_lost_answers",
+        "TokensBuilder::allow_lost_responses",
         "a refresh token was refused",
         "an access token was refused",
         "old name valid with `accept_client`",

@@ -51,7 +51,7 @@ async fn reuse_ends_the_session_and_its_access_tokens() {
 /// SECURITY 74; case 3 with `forgive`.
 #[tokio::test]
 async fn a_forgiven_token_voids_the_response_that_was_lost() {
-    let world = World::with(session_token::TokensBuilder::forgive_lost_answers);
+    let world = World::with(session_token::TokensBuilder::allow_lost_responses);
     let first = world.sign_in().await;
     let lost = world.refresh(&first).await.unwrap();
     world.pass(3600);
@@ -64,7 +64,7 @@ async fn a_forgiven_token_voids_the_response_that_was_lost() {
 /// Case 7.
 #[tokio::test]
 async fn an_old_token_from_a_backup_ends_the_session() {
-    let world = World::with(session_token::TokensBuilder::forgive_lost_answers);
+    let world = World::with(session_token::TokensBuilder::allow_lost_responses);
     let first = world.sign_in().await;
     let mut held = first.clone();
     for _ in 0..5 {
@@ -239,7 +239,7 @@ async fn a_token_whose_refresh_has_failed_is_revoked_like_any_other() {
 
 #[tokio::test]
 async fn forgiving_tokens_cost_one_write() {
-    let world = World::with(session_token::TokensBuilder::forgive_lost_answers);
+    let world = World::with(session_token::TokensBuilder::allow_lost_responses);
     let first = world.sign_in().await;
     world.store.calls();
 

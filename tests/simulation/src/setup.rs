@@ -53,7 +53,7 @@ pub(crate) enum Feature {
     FrequentRenewal,
     /// The limit refuses a sign-in instead of evicting the oldest session.
     LimitRefuses,
-    /// `forgive_lost_answers`.
+    /// `allow_lost_responses`.
     ForgivingRefresh,
     /// The `Users` hook, from the beginning.
     Users,

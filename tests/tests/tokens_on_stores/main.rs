@@ -45,7 +45,7 @@ impl Site {
                 .each_ref()
                 .map(builder)
                 .map(|it| it.build().unwrap()),
-            forgiving: forgiving.map(|it| it.forgive_lost_answers().build().unwrap()),
+            forgiving: forgiving.map(|it| it.allow_lost_responses().build().unwrap()),
             clock,
         }
     }

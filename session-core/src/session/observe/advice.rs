@@ -34,7 +34,7 @@ pub(crate) fn reuse_may_be_a_lost_response() {
     ONCE.call_once(|| {
         tracing::warn!(
             "a session ends for a reused refresh token whose successor was never used: it was \
-             stolen, or a response was lost. `TokensBuilder::forgive_lost_answers` keeps such \
+             stolen, or a response was lost. `TokensBuilder::allow_lost_responses` keeps such \
              clients signed in, but then a thief is only caught at the owner's next refresh"
         );
     });

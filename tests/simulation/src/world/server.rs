@@ -204,7 +204,7 @@ impl World<'_> {
         let secret = Secret::parse(&secret(u8::MAX)).unwrap();
         let mut tokens = Tokens::builder(sessions.clone(), "https://shop.example", secret);
         if self.setup.has(Feature::ForgivingRefresh) {
-            tokens = tokens.forgive_lost_answers();
+            tokens = tokens.allow_lost_responses();
         }
         if settings.has_users {
             tokens = tokens.claims_from(|row: &Row| json!({ "role": row.role }));
