@@ -243,8 +243,8 @@ impl App {
 
 /// Returns the handler of the `sessions` command.
 #[cfg(unix)]
-fn admin_handler(sessions: &Sessions, node: Option<&Node>) -> session_admin::Answers {
-    let handler = session_admin::Answers::new(sessions.clone());
+fn admin_handler(sessions: &Sessions, node: Option<&Node>) -> session_admin::AdminServer {
+    let handler = session_admin::AdminServer::new(sessions.clone());
     let Some(node) = node.cloned() else {
         return handler;
     };

@@ -8,14 +8,16 @@
 //! ```
 //!
 //! It can open a store on Redis, PostgreSQL, MySQL or SQLite directly. Sessions in the memory of an
-//! application, or of a cluster, are not accessible to it. So an application can [serve](Answers)
-//! its requests, on a socket in the file system:
+//! application, or of a cluster, are not accessible to it. So an application can
+//! [serve](AdminServer) its requests, on a socket in the file system:
 //!
 //! ```no_run
 //! # #[cfg(unix)]
 //! # async fn start(sessions: session_core::Sessions) -> std::io::Result<()> {
-//! let _answers = session_admin::Answers::new(sessions).listen("/run/shop/sessions.sock").await?;
-//! // ... serve the application, as long as `_answers` exists
+//! let _listening = session_admin::AdminServer::new(sessions)
+//!     .listen("/run/shop/sessions.sock")
+//!     .await?;
+//! // ... serve the application, as long as `_listening` exists
 //! # Ok(())
 //! # }
 //! ```
@@ -30,13 +32,19 @@
 mod admin;
 #[cfg(feature = "command")]
 mod command;
+#[cfg(unix)]
+mod compat;
 mod reply;
 mod request;
 #[cfg(unix)]
 mod server;
 
 #[cfg(unix)]
-pub use self::server::{Answers, Listening};
+pub use self::server::{AdminServer, Listening};
+
+#[cfg(unix)]
+#[doc(hidden)]
+pub use self::compat::Answers;
 
 #[cfg(feature = "command")]
 #[doc(hidden)]

@@ -41,7 +41,7 @@ const BUFFERED_REPLIES: usize = 64;
 /// ```no_run
 /// # async fn start(store: store_cluster::ClusterStore) -> std::io::Result<()> {
 /// let sessions = session_core::Sessions::new(store.clone());
-/// let _answers = session_admin::Answers::new(sessions)
+/// let _listening = session_admin::AdminServer::new(sessions)
 ///     .forget(move |node| { let store = store.clone(); async move { store.forget(&node).await } })
 ///     .listen("/run/shop/sessions.sock")
 ///     .await?;
@@ -50,8 +50,7 @@ const BUFFERED_REPLIES: usize = 64;
 /// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing is served until `listen`"]
-#[doc(alias = "AdminServer")]
-pub struct Answers(Admin);
+pub struct AdminServer(Admin);
 
 /// The guard of a listening socket: requests are served until it is dropped.
 #[derive(Debug)]
@@ -61,7 +60,7 @@ pub struct Listening {
     task: JoinHandle<()>,
 }
 
-impl Answers {
+impl AdminServer {
     /// Creates a server for these sessions.
     pub const fn new(sessions: Sessions) -> Self {
         Self(Admin {

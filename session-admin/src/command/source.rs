@@ -38,7 +38,7 @@ pub(super) struct Replies {
 }
 
 const IN_MEMORY: &str = "these sessions are in the memory of the application. It can serve this command on a socket: see \
-                         `session_admin::Answers`, and pass --store app:PATH";
+                         `session_admin::AdminServer`, and pass --store app:PATH";
 
 /// The forms that `--store` accepts, for error messages.
 const ACCEPTED: &str = "redis://host, rediss://host, redis-cluster://a,b, redis-sentinel://a,b/name, \

@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::json;
-use session_admin::Answers;
+use session_admin::AdminServer;
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::store::{Remember, SessionStore as _};
 use session_core::{BoxError, LinkPurpose, SessionError, SessionHandle, Sessions, Subject, Users};
@@ -24,8 +24,8 @@ pub(crate) async fn web_view(phone: &SessionHandle) -> SessionHandle {
 async fn web_views_and_impersonations_are_shown_and_counted_while_they_are_live() {
     let folder = tempfile::tempdir().unwrap();
     let sessions = Sessions::new(MemoryStore::new());
-    let answers = Answers::new(sessions.clone());
-    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let admin_server = AdminServer::new(sessions.clone());
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
     let store = &socket(folder.path(), "s");
     let phone = sign_in(&sessions, "alice").await;
     let view = web_view(&phone).await;
@@ -76,7 +76,7 @@ async fn ending_does_not_wait_behind_pagers() {
     let session = sign_in(&sessions, "alice").await;
     session.insert("a", &"x".repeat(900_000)).await.unwrap();
     session.commit(HandlerOutcome::Answered).await;
-    let _answers = Answers::new(sessions).listen(&path).await.unwrap();
+    let _listening = AdminServer::new(sessions).listen(&path).await.unwrap();
     let mut pagers = Vec::new();
     for _ in 0..4 {
         let mut pager = tokio::net::UnixStream::connect(&path).await.unwrap();
@@ -96,8 +96,8 @@ async fn a_socket_replaces_no_other_file() {
     let file = folder.path().join("shop.db");
     std::fs::write(&file, "precious").unwrap();
     for path in [&file, &folder.path().join("missing/shop.sock")] {
-        let answers = Answers::new(Sessions::new(MemoryStore::new()));
-        let error = answers.listen(path).await.unwrap_err().to_string();
+        let admin_server = AdminServer::new(Sessions::new(MemoryStore::new()));
+        let error = admin_server.listen(path).await.unwrap_err().to_string();
         assert!(error.contains(path.to_str().unwrap()), "{error}");
     }
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "precious");
@@ -106,8 +106,8 @@ async fn a_socket_replaces_no_other_file() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_socket_may_be_spelled_like_any_other_url() {
     let folder = tempfile::tempdir().unwrap();
-    let answers = Answers::new(Sessions::new(MemoryStore::new()));
-    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let admin_server = AdminServer::new(Sessions::new(MemoryStore::new()));
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
     let url = socket(folder.path(), "s");
     for url in [
         format!("\u{feff}\"{url}\"\r\n"),
@@ -190,8 +190,8 @@ async fn a_list_that_is_cut_says_so_without_a_terminal() {
     let folder = tempfile::tempdir().unwrap();
     let sessions = Sessions::new(MemoryStore::new());
     crate::encryption::add_visitors(&sessions, 101).await;
-    let answers = Answers::new(sessions);
-    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let admin_server = AdminServer::new(sessions);
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
 
     let listed = run(&socket(folder.path(), "s"), &["list"]);
     assert_eq!((listed.code, listed.stdout.lines().count()), (0, 101));
@@ -224,8 +224,8 @@ async fn one_time_links_end_with_everybodys_sessions() {
     let sessions = Sessions::builder(MemoryStore::new())
         .users(Everybody)
         .build();
-    let answers = Answers::new(sessions.clone());
-    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let admin_server = AdminServer::new(sessions.clone());
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
     let link = sessions.issue_link(MAIL, &"alice".into()).await.unwrap();
     let visitor = sessions.open(Presented::nothing());
     visitor.check_link(MAIL, &link).await.unwrap();

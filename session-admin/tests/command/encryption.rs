@@ -1,7 +1,7 @@
 //! The command on an encrypted store, with and without the key.
 
 use futures_util::{StreamExt as _, stream};
-use session_admin::Answers;
+use session_admin::AdminServer;
 use session_core::Sessions;
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;
@@ -81,8 +81,8 @@ async fn without_the_key_the_command_refuses_or_warns() {
         let id = id_of(&sign_in(&sessions, "alice").await).await;
         let file = store_url::open(&url).await.unwrap();
         let keyless = Sessions::builder(store_url::open(&url).await.unwrap());
-        let answers = Answers::new(keyless.cleanup_interval(None).build());
-        let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+        let admin_server = AdminServer::new(keyless.cleanup_interval(None).build());
+        let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
         let check = |store: &str| {
             assert_refused(store, &["export", "--all"]);
             assert_refused(store, &["export", "--user", "alice"]);
@@ -121,8 +121,8 @@ async fn ending_all_sessions_recovers_from_a_lost_key() {
     let folder = tempfile::tempdir().unwrap();
     let url = format!("sqlite:{}", folder.path().join("a.db").display());
     fill(&encrypted(&url, 'a', true).await).await;
-    let answers = Answers::new(encrypted(&url, 'b', true).await);
-    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let admin_server = AdminServer::new(encrypted(&url, 'b', true).await);
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
     let blind = run(&socket(folder.path(), "s"), &["end", "--all", "--yes"]);
     assert_eq!((blind.code, &*blind.stdout), (2, ""), "{}", blind.stderr);
 
@@ -132,7 +132,7 @@ async fn ending_all_sessions_recovers_from_a_lost_key() {
     assert_eq!(ended.stderr, named);
     let restarted = encrypted(&url, 'b', true).await;
     fill(&restarted).await;
-    let answers = Answers::new(restarted).listen(folder.path().join("t"));
-    let _answers = answers.await.unwrap();
+    let listening = AdminServer::new(restarted).listen(folder.path().join("t"));
+    let _listening = listening.await.unwrap();
     try_all(&socket(folder.path(), "t"));
 }

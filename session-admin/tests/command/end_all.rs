@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use serde_json::{Value, json};
-use session_admin::Answers;
+use session_admin::AdminServer;
 use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::store::encryption::{Hidden, hidden};
 use session_core::store::metadata::NOTICES;
@@ -190,8 +190,8 @@ async fn users_end_first_and_a_failure_says_what_to_do() {
         sign_in(&sessions, &user.to_string()).await;
     }
     let folder = tempfile::tempdir().unwrap();
-    let answers = Answers::new(sessions.clone());
-    let _answers = answers.listen(folder.path().join("s")).await.unwrap();
+    let admin_server = AdminServer::new(sessions.clone());
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
 
     let stopped = run(&socket(folder.path(), "s"), &["end", "--all", "--yes"]);
     stopped.assert_fails(3, "Stopped early (20 of about 320 sessions ended)");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use session_admin::Answers;
+use session_admin::AdminServer;
 use session_core::store::bulk::Page;
 use session_core::store::{ErrorKind, SessionId, Sharding, SharedStore, StoreError, Subject};
 use session_core::{ManualClock, Sessions};
@@ -76,10 +76,13 @@ async fn in_the_memory_of_an_application() {
     let sessions = Sessions::new(MemoryStore::new());
     fill(&sessions).await;
     let path = folder.path().join("shop.sock");
-    let answers = Answers::new(sessions.clone()).listen(&path).await.unwrap();
-    assert!(Answers::new(sessions).listen(&path).await.is_err());
+    let listening = AdminServer::new(sessions.clone())
+        .listen(&path)
+        .await
+        .unwrap();
+    assert!(AdminServer::new(sessions).listen(&path).await.is_err());
     try_all(&socket(folder.path(), "shop.sock"));
-    drop(answers);
+    drop(listening);
     let nobody = run(&socket(folder.path(), "shop.sock"), &["count"]);
     assert_eq!((nobody.code, &*nobody.stdout), (3, ""));
     run("memory:", &["count"]).assert_fails(2, "app:PATH");
@@ -107,7 +110,7 @@ async fn in_a_cluster_of_two() {
     // The first node must stay: without it, the second cannot know that an id is unknown.
     fill(&Sessions::new(first.clone())).await;
     let path = folder.path().join("cluster.sock");
-    let _answers = Answers::new(Sessions::new(second.clone()))
+    let _listening = AdminServer::new(Sessions::new(second.clone()))
         .forget(move |node| {
             let store = second.clone();
             async move { store.forget(&node).await }
@@ -131,7 +134,7 @@ async fn ending_all_fails_on_a_node_whose_clock_has_jumped_ahead() {
     let second = second.start().await.unwrap();
     second.ready().await;
     let path = folder.path().join("cluster.sock");
-    let _answers = Answers::new(Sessions::new(second))
+    let _listening = AdminServer::new(Sessions::new(second))
         .listen(path)
         .await
         .unwrap();
@@ -191,7 +194,7 @@ async fn with_one_shard_down_everybody_on_the_others_is_signed_out_and_the_comma
     let sessions = Sessions::new(Sharded::new(stores).unwrap());
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("shop.sock");
-    let _answers = Answers::new(sessions).listen(path).await.unwrap();
+    let _listening = AdminServer::new(sessions).listen(path).await.unwrap();
 
     let store = socket(folder.path(), "shop.sock");
     run(&store, &["end", "--all", "--yes"]).assert_fails(3, "down store: out of reach");

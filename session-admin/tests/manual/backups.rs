@@ -1,7 +1,7 @@
 //! Backups that are restored with the commands of `docs/backups.md`: whoever has signed out since
 //! stays signed out.
 
-use session_admin::Answers;
+use session_admin::AdminServer;
 use session_core::Sessions;
 use session_core::store::{SessionStore, Sharding};
 use store_layers::{Encrypted, EncryptionKey};
@@ -29,8 +29,8 @@ fn with_hidden_users(store: impl SessionStore) -> Sessions {
 
 /// Follows the steps that keep a restored backup's sessions, all but Alice's.
 async fn sign_out_again(sessions: Sessions, shell: &Shell) {
-    let answers = Answers::new(sessions).listen(shell.path("sessions.sock"));
-    let _answers = answers.await.unwrap();
+    let listening = AdminServer::new(sessions).listen(shell.path("sessions.sock"));
+    let _listening = listening.await.unwrap();
     shell.run(&recipe("sessions --store app:").replace("/run/shop/", ""));
 }
 
