@@ -4,7 +4,7 @@
 //! |---|---|
 //! | a web application | `session-tower` or `session-actix`, which re-export what it needs |
 //! | any other program | [`Sessions::run`], and one store crate, which re-exports this one |
-//! | a store | the trait [`SessionStore`](store::SessionStore), and the rest of [`store`] |
+//! | a store | the trait [`SessionStore`], and the rest of [`store`] |
 //! | an adapter for a web framework | [`adapter`], and the crate `session-http` |
 //!
 //! [`Sessions`] holds a store and the rules; each request gets a [`SessionHandle`]. Without a web
@@ -73,7 +73,7 @@ pub use session::{
     PendingSignIn, ProviderSession, ReusePolicy, SecondFactor, SessionError, SessionHandle,
     Sessions, SessionsBuilder, SignIn, Users, Verdict, Verified,
 };
-pub use store::{ErrorKind, Record, StoreError};
+pub use store::{ErrorKind, Record, SessionStore, StoreError};
 pub use ticket::Ticket;
 pub use time::{Clock, ManualClock, SystemClock, Timestamp};
 pub use token::{InvalidCookieKey, TokenFormat};
