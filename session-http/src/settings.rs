@@ -12,6 +12,11 @@ macro_rules! middleware_settings {
         impl $middleware {
             /// Creates the middleware for the site at this public address, with CSRF protection on
             /// all routes. [`Site`](session_http::Site) lists what follows from the address.
+            ///
+            /// For plain HTTP on a host other than this machine, use
+            /// [`Site::allowing_http`](session_http::Site::allowing_http). If the application has
+            /// several addresses, give the main one: the others are served as well. To exempt
+            /// routes from CSRF protection, use [`with_same_origin`](Self::with_same_origin).
             #[must_use]
             pub fn for_site(sessions: ::session_core::Sessions, site: &$crate::Site) -> Self {
                 Self {
@@ -22,6 +27,7 @@ macro_rules! middleware_settings {
 
             /// Prefer [`for_site`](Self::for_site). This has the same cookie as an `https://` site,
             /// but protects only sign-ins against CSRF.
+            #[doc(hidden)]
             #[must_use]
             pub fn new(sessions: ::session_core::Sessions) -> Self {
                 Self {
@@ -32,6 +38,7 @@ macro_rules! middleware_settings {
 
             /// Prefer [`for_site`](Self::for_site). This is [`new`](Self::new) with the cookie of
             /// an `http://` site, which is not `Secure`.
+            #[doc(hidden)]
             #[must_use]
             pub fn for_plain_http(sessions: ::session_core::Sessions) -> Self {
                 Self::new(sessions).with_cookie($crate::SessionCookie::for_plain_http())

@@ -117,7 +117,12 @@ impl Transport {
     /// Returns these settings, with a warning in the log if any of the `earlier` ones were chosen.
     #[must_use]
     pub fn replacing(self, earlier: &Self) -> Self {
-        if *earlier != self && *earlier != Self::new() {
+        // Nothing is lost if the earlier settings were only those of the same site.
+        let is_same_site = self
+            .site()
+            .is_some_and(|site| *earlier == Self::for_site(site));
+
+        if *earlier != self && *earlier != Self::new() && !is_same_site {
             tracing::warn!(
                 "`with_transport` undoes all earlier settings, `for_site` and `for_plain_http` too"
             );

@@ -95,6 +95,20 @@ async fn a_setting_that_undoes_another_is_named() {
 }
 
 #[tokio::test]
+async fn a_transport_undoes_for_site_only_if_it_is_not_for_that_site() {
+    let earlier = for_site("https://example.com");
+
+    for (transport, is_told) in [
+        (for_site("https://example.com").with_proxies(1), false),
+        (for_site("https://example.org"), true),
+        (Transport::new(), true),
+    ] {
+        let log = logged(async { drop(transport.replacing(&earlier)) }).await;
+        assert_eq!(log.contains("with_transport"), is_told, "{log}");
+    }
+}
+
+#[tokio::test]
 async fn a_domain_of_another_host_drops_the_cookie_with_a_warning() {
     let sessions = Sessions::new(MemoryStore::new());
     let options = CookieOptions::new().with_name("id");

@@ -86,7 +86,9 @@ impl Bridge {
     ///
     /// ```
     /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
-    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_actix::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let middleware = SessionMiddleware::for_site(sessions, &site);
     /// // For `session.insert("user_id", 7)`.
     /// let bridge = Bridge::new(middleware).user_at("user_id", "");
     /// ```
@@ -109,7 +111,9 @@ impl Bridge {
     /// ```
     /// # use std::time::Duration;
     /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
-    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_actix::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let middleware = SessionMiddleware::for_site(sessions, &site);
     /// let bridge = Bridge::new(middleware).browser_session(Duration::from_secs(3600));
     /// ```
     #[must_use]
@@ -123,7 +127,9 @@ impl Bridge {
     /// ```
     /// # use std::time::Duration;
     /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
-    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_actix::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let middleware = SessionMiddleware::for_site(sessions, &site);
     /// let bridge = Bridge::new(middleware).persistent_session(Duration::from_secs(7 * 86_400));
     /// ```
     #[must_use]
@@ -151,7 +157,9 @@ impl Bridge {
     ///
     /// ```
     /// # use session_actix::{SessionMiddleware, Sessions, bridge::Bridge};
-    /// # let middleware = SessionMiddleware::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_actix::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let middleware = SessionMiddleware::for_site(sessions, &site);
     /// let bridge = Bridge::new(middleware).actix_identity().with_same_origin_sign_in(true);
     /// ```
     #[must_use]

@@ -78,7 +78,9 @@ impl Bridge {
     ///
     /// ```
     /// # use session_tower::{SessionLayer, Sessions, bridge::Bridge};
-    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_tower::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let layer = SessionLayer::for_site(sessions, &site);
     /// // For `session.insert("user", json!({ "id": 7, "name": "Alice" }))`.
     /// let bridge = Bridge::new(layer).user_at("user", "/id");
     /// ```
@@ -93,7 +95,9 @@ impl Bridge {
     /// ```
     /// # #[cfg(feature = "tower-sessions-0-15")] {
     /// # use session_tower::{SessionLayer, Sessions, bridge::Bridge};
-    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_tower::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let layer = SessionLayer::for_site(sessions, &site);
     /// use tower_sessions::Expiry;
     ///
     /// let bridge = Bridge::new(layer).with_expiry(Expiry::OnInactivity(time::Duration::days(1)));
@@ -109,7 +113,9 @@ impl Bridge {
     ///
     /// ```
     /// # use session_tower::{SessionLayer, Sessions, bridge::Bridge};
-    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_tower::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let layer = SessionLayer::for_site(sessions, &site);
     /// let bridge = Bridge::new(layer).user_at("user", "").with_same_origin_sign_in(true);
     /// ```
     #[must_use]
@@ -160,7 +166,9 @@ impl Bridge {
     /// # #[cfg(feature = "tower-sessions-0-15")] {
     /// # use std::time::Duration;
     /// # use session_tower::{SessionLayer, Sessions};
-    /// # let layer = SessionLayer::new(Sessions::new(store_memory::MemoryStore::new()));
+    /// # let site = session_tower::Site::new("https://example.com").unwrap();
+    /// # let sessions = Sessions::new(store_memory::MemoryStore::new());
+    /// # let layer = SessionLayer::for_site(sessions, &site);
     /// # let legacy_store = tower_sessions::MemoryStore::default();
     /// use session_tower::bridge::{Bridge, OldCookie};
     ///
