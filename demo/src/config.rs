@@ -36,7 +36,7 @@ pub struct Config {
     ///   plaintext          no certificates; only for nodes on one machine
     ///   ack=local|one|all  other nodes that must have a write before it returns
     ///                      (one, and a brief wait for all)
-    ///   limit=TIME         the timeout of a call (1s)
+    ///   timeout=TIME       the timeout of a call (1s)
     ///   wait=TIME          the search for nodes before starting empty (5s)
     ///   expect=NUMBER      the number of nodes that start empty together
     ///   memory=SIZE        for sessions, as in 200MiB (half the container's limit)

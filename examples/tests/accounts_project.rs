@@ -253,7 +253,7 @@ async fn two_servers_with_the_settings_of_the_guide_fit_into_twenty_connections(
 
     // The long timeout is for a busy machine.
     let url = postgres.url().replace("postgres@", "app@");
-    let sessions_url = format!("{url}?connections=4&limit=60s");
+    let sessions_url = format!("{url}?connections=4&timeout=60s");
     let settings = [
         ("ACCOUNTS_DATABASE_URL", url.as_str()),
         ("ACCOUNTS_DATABASE_CONNECTIONS", "4"),

@@ -51,7 +51,7 @@ async fn main() {
     let options = if database == "sqlite" {
         ""
     } else {
-        "?limit=60s"
+        "?timeout=60s"
     };
     let store = store_url::open(&format!("{url}{options}")).await;
     let setup = Sessions::builder(store.unwrap())

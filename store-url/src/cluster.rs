@@ -12,7 +12,7 @@ use tokio::net::lookup_host;
 use tokio::time::timeout;
 use url::{Host, Url};
 
-use crate::options::{duration, invalid, number};
+use crate::options::{TWO_TIMEOUTS, duration, invalid, number};
 use crate::target::refused;
 
 /// An example URL for error messages.
@@ -46,8 +46,8 @@ pub(crate) async fn open(url: &str) -> Result<ClusterStore, StoreError> {
     if let Some(name) = &address.node {
         builder = builder.node(name);
     }
-    if let Some(limit) = address.timeout {
-        builder = builder.timeout(limit);
+    if let Some(timeout) = address.timeout {
+        builder = builder.timeout(timeout);
     }
     if let Some(wait) = address.wait {
         builder = builder.bootstrap_wait(wait);
@@ -173,7 +173,7 @@ impl Address {
                 ("plaintext", "") => is_plaintext = true,
                 ("plaintext", _) => return Err("plaintext takes no value".to_owned()),
                 ("ack", ack) => self.ack = Some(acknowledgement(ack)?),
-                ("limit", value) => self.timeout = Some(duration("limit", value)?),
+                ("timeout" | "limit", time) => self.timeout = Some(duration(&name, time)?),
                 ("wait", wait) => self.wait = Some(duration("wait", wait)?),
                 ("expect", nodes) => self.expect = Some(number("expect", nodes)?),
                 ("forget_after", time) => self.forget_after = Some(duration("forget_after", time)?),
@@ -181,10 +181,15 @@ impl Address {
                 (other, _) => {
                     return Err(format!(
                         "cluster: has no option {other:?}; it has seeds, node, advertise, certs, \
-                         plaintext, ack, limit, wait, expect, forget_after and memory"
+                         plaintext, ack, timeout, wait, expect, forget_after and memory"
                     ));
                 }
             }
+        }
+
+        let has = |option| url.query_pairs().any(|(name, _)| name == option);
+        if has("timeout") && has("limit") {
+            return Err(TWO_TIMEOUTS.to_owned());
         }
 
         // Plaintext has to be asked for by name: a forgotten `certs` must not turn encryption off.
@@ -330,7 +335,7 @@ mod tests {
 
     #[test]
     fn all_options_are_parsed() {
-        let url = "cluster://shop@127.0.0.1:7001?seeds=127.0.0.1:7002,%20other:7003&node=north&certs=a/b&ack=all&limit=2s&wait=60s&expect=2&forget_after=10m&memory=200MiB";
+        let url = "cluster://shop@127.0.0.1:7001?seeds=127.0.0.1:7002,%20other:7003&node=north&certs=a/b&ack=all&timeout=2s&wait=60s&expect=2&forget_after=10m&memory=200MiB";
         let expected = Address {
             cluster: "shop".to_owned(),
             host: "127.0.0.1".to_owned(),
@@ -383,7 +388,7 @@ mod tests {
             ("cluster://shop@127.0.0.1:7001/app", "/app"),
             ("cluster://shop@127.0.0.1:7001?seed=a:1", "\"seed\""),
             ("cluster://shop@127.0.0.1:7001?ack=most", "ack=most"),
-            ("cluster://shop@127.0.0.1:7001?limit=soon", "limit=soon"),
+            ("cluster://shop@127.0.0.1:7001?timeout=soon", "timeout=soon"),
             ("cluster://shop@127.0.0.1:7001?wait=0s", "wait=0s"),
             ("cluster://shop@127.0.0.1:7001?expect=0", "expect=0"),
             ("cluster://shop@127.0.0.1:7001?memory=much", "memory=much"),

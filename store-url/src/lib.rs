@@ -35,7 +35,7 @@
 //!
 //! | store | option | meaning |
 //! |---|---|---|
-//! | `redis`, `postgres`, `mysql` | `limit=2s` | the timeout of a call |
+//! | `redis`, `postgres`, `mysql` | `timeout=2s` | the timeout of a call |
 //! | | `feed=off` | no feed of ended sessions. A cache needs it, on all servers |
 //! | `redis` | `prefix=shop:` | the beginning of all keys, `session:` by default |
 //! | | `tls_roots=FILE`, `tls_cert=FILE`, `tls_key=FILE` | the authorities to trust, and the client's certificate and key, as PEM |
@@ -57,14 +57,15 @@
 //! | | `node=NAME` | the node's name, by default its address |
 //! | | `advertise=203.0.113.7:7001` | the address at which other nodes reach this one, behind address translation. The node may then listen on `0.0.0.0` |
 //! | | `ack=local`, `one` or `all` | the number of other nodes that must have a write. Without it, a write needs one, and waits briefly for all: see `acknowledge` of its builder |
-//! | | `limit=1s`, `wait=5s`, `expect=2`, `memory=200MiB` | `timeout`, `bootstrap_wait`, `expected_nodes` and `max_bytes` of its builder |
+//! | | `timeout=1s`, `wait=5s`, `expect=2`, `memory=200MiB` | `timeout`, `bootstrap_wait`, `expected_nodes` and `max_bytes` of its builder |
 //! | | `forget_after=10m` | the time after which a lost node is no longer waited for |
 //!
 //! A `DATABASE_URL` may also have options that concern only the application's own client, such as
 //! the size of its pool. `PostgresServer` and `MySqlServer` list theirs, and other drivers' ways to
 //! demand TLS. For SQLite they are `pool`, `timeout`, `connection_limit`, `socket_timeout`,
 //! `check_same_thread`, `uri`, `_busy_timeout`, `_foreign_keys`, `_fk`, `_journal_mode` and
-//! `_txlock`.
+//! `_txlock`. For PostgreSQL and MySQL, a `timeout` without a unit, such as `timeout=5000`, is left
+//! to that client, too.
 
 mod any;
 #[cfg(feature = "cluster")]

@@ -3,14 +3,14 @@
 use session_core::StoreError;
 use store_mysql::{MySqlStore, MySqlStoreBuilder};
 
-use crate::options::{duration, either, number, take};
+use crate::options::{duration, either, number, take, without_client_timeout};
 use crate::target::refused;
 
-const OPTIONS: &[&str] = &["table_prefix", "connections", "limit", "feed"];
+const OPTIONS: &[&str] = &["table_prefix", "connections", "timeout", "limit", "feed"];
 
 pub(crate) fn builder(url: &str) -> Result<MySqlStoreBuilder, StoreError> {
     let (url, options) = take(url, OPTIONS);
-    options
+    without_client_timeout(options)
         .iter()
         .try_fold(MySqlStore::builder(url), apply_option)
         .map_err(refused)
@@ -29,7 +29,7 @@ fn apply_option(
     Ok(match name.as_str() {
         "table_prefix" => builder.table_prefix(value),
         "connections" => builder.connections(number(name, value)?),
-        "limit" => builder.timeout(duration(name, value)?),
+        "timeout" | "limit" => builder.timeout(duration(name, value)?),
         "feed" if either(name, value, ["off", "on"])? => builder.without_feed(),
         // `feed=on`, the default.
         _ => builder,

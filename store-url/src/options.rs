@@ -74,6 +74,26 @@ pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, St
     Ok(time)
 }
 
+/// The refusal of a URL that has the timeout under its former name, too.
+#[cfg(any(feature = "cluster", feature = "redis"))]
+pub(crate) const TWO_TIMEOUTS: &str = "timeout and limit are the same option: remove limit";
+
+/// Leaves out a `timeout` that is meant for the application's own client, with which the store
+/// may share a `DATABASE_URL`. Releases have accepted it, so it cannot be refused.
+///
+/// It is not the store's if it has no unit, as in Rails, or if the URL has the store's timeout
+/// under its former name, `limit`.
+#[cfg(any(feature = "postgres", feature = "mysql"))]
+pub(crate) fn without_client_timeout(mut options: Vec<(String, String)>) -> Vec<(String, String)> {
+    let has_limit = options.iter().any(|(name, _)| name == "limit");
+
+    options.retain(|(name, value)| {
+        let has_unit = value.contains(char::is_alphabetic);
+        name != "timeout" || (has_unit && !has_limit)
+    });
+    options
+}
+
 /// Reads one of two words, and returns whether it is the first.
 #[cfg(any(feature = "redis", feature = "postgres", feature = "mysql"))]
 pub(crate) fn either(name: &str, text: &str, [yes, no]: [&str; 2]) -> Result<bool, String> {

@@ -3,7 +3,7 @@
 use session_core::StoreError;
 use store_postgres::{PostgresStore, PostgresStoreBuilder};
 
-use crate::options::{duration, either, number, take};
+use crate::options::{duration, either, number, take, without_client_timeout};
 use crate::target::refused;
 
 const OPTIONS: &[&str] = &[
@@ -12,13 +12,14 @@ const OPTIONS: &[&str] = &[
     "listen",
     "table_prefix",
     "connections",
+    "timeout",
     "limit",
     "feed",
 ];
 
 pub(crate) fn builder(url: &str) -> Result<PostgresStoreBuilder, StoreError> {
     let (url, options) = take(url, OPTIONS);
-    options
+    without_client_timeout(options)
         .iter()
         .try_fold(PostgresStore::builder(url), apply_option)
         .map_err(refused)
@@ -42,7 +43,7 @@ fn apply_option(
         "listen" => builder.listen_on(value),
         "table_prefix" => builder.table_prefix(value),
         "connections" => builder.connections(number(name, value)?),
-        "limit" => builder.timeout(duration(name, value)?),
+        "timeout" | "limit" => builder.timeout(duration(name, value)?),
         "feed" if either(name, value, ["off", "on"])? => builder.without_feed(),
         // `pooler=session` and `feed=on`, the defaults.
         _ => builder,

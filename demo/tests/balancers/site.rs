@@ -66,7 +66,9 @@ impl Site {
                     Timeouts::Documented => "3s",
                     Timeouts::Generous => "20s",
                 };
-                format!("cluster://shop@{own}:7001?seeds={seeds}&limit={limit}&wait=60s&plaintext")
+                format!(
+                    "cluster://shop@{own}:7001?seeds={seeds}&timeout={limit}&wait=60s&plaintext"
+                )
             }
         };
         let listen = format!("{own}:3000");

@@ -201,7 +201,7 @@ async fn encryption_is_enabled() {
     let redis = RedisServer::start(&[]);
     for store in [
         "sqlite:",
-        &format!("{}?limit=60s&prefix=shop:", redis.url()),
+        &format!("{}?timeout=60s&prefix=shop:", redis.url()),
     ] {
         let site = Site::start(&format!("--store={store} --token-secret=$OLD"), "").await;
         follow(&site, "Enable encryption", Protects::Sessions).await;
@@ -211,7 +211,7 @@ async fn encryption_is_enabled() {
 #[tokio::test]
 async fn the_encryption_key_is_rotated() {
     let postgres = PostgresServer::start(&["fsync=off"]);
-    let store = format!("--store={}?limit=60s", postgres.url());
+    let store = format!("--store={}?timeout=60s", postgres.url());
     for options in [" --visible-users", "&schema=web&table_prefix=shop_"] {
         let common = format!("{store}{options} --plaintext=refuse --token-secret=$OLD");
         let site = Site::start(&common, "--encryption-key=$OLD").await;

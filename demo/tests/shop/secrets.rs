@@ -143,7 +143,7 @@ impl Site {
             format!("{scheme}://root@{server}&password={PASSWORD}"),
         ]);
         for separator in [r"\u0026", "&amp;", ";", " ", "%26"] {
-            for option in ["user=app", "limit=5s"] {
+            for option in ["user=app", "timeout=5s"] {
                 urls.push(format!(
                     "{scheme}://{server}?{option}{separator}password={PASSWORD}"
                 ));

@@ -72,7 +72,7 @@ async fn bff_server(postgres: &PostgresServer, issuer: &str) -> TestApp {
 
 /// The long timeout is for a busy machine.
 fn url_of(postgres: &PostgresServer) -> String {
-    format!("{}?limit=60s", postgres.url())
+    format!("{}?timeout=60s", postgres.url())
 }
 
 async fn play(servers: &[TestApp; 2], provider: &StandIn) {

@@ -56,7 +56,7 @@ impl Deployment {
         let separator = if server.contains('?') { '&' } else { '?' };
         let prefix = Uuid::new_v4().as_fields().0;
         // The long timeout is for a busy machine.
-        let url = format!("{server}{separator}connections=4&limit=60s&table_prefix=p{prefix}_");
+        let url = format!("{server}{separator}connections=4&timeout=60s&table_prefix=p{prefix}_");
         Self::on(async || Sessions::builder(store_url::open(&url).await.unwrap())).await
     }
 

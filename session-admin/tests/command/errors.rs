@@ -15,8 +15,8 @@ fn usage_errors_say_how_to_correct_them() {
         ("app:/run/a.sock", &["migrate"][..], "nothing to migrate"),
         ("sqlite:", &["count"], "names no file"),
         ("'MEMORY:'", &["count"], "app:PATH"),
-        ("mysql://?limit=2M", &["count"], "M means months"),
-        ("mysql://?limit=2S", &["count"], "lower case"),
+        ("mysql://?timeout=2M", &["count"], "M means months"),
+        ("mysql://?timeout=2S", &["count"], "lower case"),
         (
             "sqlite:/missing/a.db",
             &["migrate"],

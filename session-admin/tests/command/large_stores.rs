@@ -139,7 +139,7 @@ impl Clock for Ticking {
 }
 
 async fn open_redis(server: &RedisServer) -> SharedStore {
-    let url = format!("{}?limit=60s", server.url());
+    let url = format!("{}?timeout=60s", server.url());
     store_url::open(&url).await.unwrap()
 }
 

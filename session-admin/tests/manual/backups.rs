@@ -105,7 +105,7 @@ impl Shop {
 /// Returns a shop with the defaults, and one with hidden users and these `names`.
 fn shops(url: &str, names: &str) -> [Shop; 2] {
     [("", false), (names, true)].map(|(names, hides_users)| Shop {
-        url: format!("{url}?limit=60s{names}"),
+        url: format!("{url}?timeout=60s{names}"),
         hides_users,
     })
 }

@@ -124,22 +124,22 @@ async fn a_wrong_value_of_a_builders_option_is_refused() {
             ["tls_unverified", "rediss"],
         ),
         (
-            "redis-sentinel://db/a?limit=1s?sentinel_password=hunter2",
-            ["percent-encoded", "limit"],
+            "redis-sentinel://db/a?timeout=1s?sentinel_password=hunter2",
+            ["percent-encoded", "timeout"],
         ),
         (
             "redis-sentinel://db/a?sentinel_password=hunt&er2",
-            ["percent-encoded", "limit"],
+            ["percent-encoded", "timeout"],
         ),
         (
             "redis-sentinel://db/a?sentinel_password:hunter2",
-            ["unknown option", "limit"],
+            ["unknown option", "timeout"],
         ),
         (
             "rediss://db?tls_roots=/dev/null&tls_unverified=true",
             ["tls_unverified", "tls_roots"],
         ),
-        ("redis://db?limit=soon", ["limit", "500ms"]),
+        ("redis://db?timeout=soon", ["timeout", "500ms"]),
         ("redis://db?replicas_ack=all", ["replicas_ack", "number"]),
         (
             "redis://db?tls_server_name=a",
@@ -161,10 +161,48 @@ async fn a_wrong_value_of_a_builders_option_is_refused() {
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
 
+/// `limit` is the former name of `timeout`.
+#[tokio::test]
+async fn the_timeout_has_two_names() {
+    let redis = format!("{}?", test_servers::redis().url());
+    let node = "cluster://shop@127.0.0.1:0?plaintext&".to_owned();
+    let postgres = postgres_with("");
+    let mysql = format!("{}?", test_servers::mysql().url());
+    let timeout_of = async |url: String| {
+        let store = store_url::open(&url).await.expect(&url);
+        store.facts().time_limit.as_secs()
+    };
+
+    for server in [&redis, &node, &postgres, &mysql] {
+        for name in ["timeout", "limit"] {
+            let url = format!("{server}{name}=61s");
+            assert_eq!(timeout_of(url).await, 61, "{server}{name}");
+        }
+    }
+
+    for server in [&redis, &node] {
+        let url = format!("{server}timeout=61s&limit=62s");
+        let outcome = store_url::open(&url).await.map(drop);
+        assert_eq!(fault(&url, outcome, &["timeout", "remove limit"]), None);
+    }
+
+    // Releases have accepted these, and left `timeout` to the application's own client.
+    for server in [&postgres, &mysql] {
+        for (query, seconds) in [
+            ("timeout=9000", 5),
+            ("limit=62s&timeout=9000", 62),
+            ("limit=62s&timeout=1s", 62),
+        ] {
+            let url = format!("{server}{query}");
+            assert_eq!(timeout_of(url).await, seconds, "{server}{query}");
+        }
+    }
+}
+
 #[tokio::test]
 async fn hosted_servers_are_reached_with_the_options_of_their_builders() {
     let evicting = RedisServer::start(&["--maxmemory-policy", "volatile-lru"]);
-    let url = format!("{}?limit=30s", evicting.url());
+    let url = format!("{}?timeout=30s", evicting.url());
     assert!(open(&url).await.is_err());
     let url = format!("{url}&allow_eviction=volatile-lru&feed=off");
     let store = store_url::open(&url).await.unwrap();
@@ -175,7 +213,7 @@ async fn hosted_servers_are_reached_with_the_options_of_their_builders() {
     let pooler = Pooler::start(server.port(), &["pool_mode = session"]);
     let direct = server.url().replace('@', "%40");
     let url = format!(
-        "{}?pooler=transaction&listen={direct}&limit=30s",
+        "{}?pooler=transaction&listen={direct}&timeout=30s",
         pooler.url()
     );
     let store = store_url::open(&url).await.unwrap();

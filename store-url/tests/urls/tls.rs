@@ -174,7 +174,7 @@ fn encodings(pem: &str) -> [Vec<u8>; 3] {
 async fn with_ca_files(server: &str, query: &str, files: &Files) -> Vec<String> {
     let mut faults = Vec::new();
     let mut open = async |file, refusal| {
-        let url = files.url(server, query, file) + "&limit=60s";
+        let url = files.url(server, query, file) + "&timeout=60s";
         let outcome = store_url::open(&url).await.map(drop);
         if let Err(error) = &outcome {
             assert_eq!(error.kind(), ErrorKind::Config, "{url}: {error:?}");
@@ -318,7 +318,7 @@ async fn an_untrusted_certificate_of_redis_is_named_as_the_cause() {
     let query = "tls_roots=CA&tls_cert=CHAIN&tls_key=KEY";
     let mut faults = with_ca_files(&format!("rediss://127.0.0.1:{port}"), query, &files).await;
     for feed in ["on", "off"] {
-        let url = format!("redis://127.0.0.1:{port}?limit=60s&feed={feed}");
+        let url = format!("redis://127.0.0.1:{port}?timeout=60s&feed={feed}");
         faults.extend(fault(
             &url,
             store_url::open(&url).await.map(drop),
@@ -331,7 +331,10 @@ async fn an_untrusted_certificate_of_redis_is_named_as_the_cause() {
         format!("rediss-cluster://127.0.0.1:{port}"),
         format!("rediss-sentinel://127.0.0.1:{port}/main"),
     ] {
-        for query in ["tls_roots=CA&limit=60s", "tls_roots=CA&limit=60s&feed=off"] {
+        for query in [
+            "tls_roots=CA&timeout=60s",
+            "tls_roots=CA&timeout=60s&feed=off",
+        ] {
             let url = files.url(&server, query, "wrong");
             let outcome = store_url::open(&url).await.map(drop);
             assert_eq!(fault(&url, outcome, Some("invalid peer certificate")), None);

@@ -34,11 +34,11 @@ async fn is_pending_for(seconds: u64, work: impl Future) -> bool {
 async fn a_silent_server_is_named_after_five_seconds_and_in_the_error() {
     for (scheme, rest, migrates, seconds) in [
         ("postgres", "app", true, 60),
-        ("postgres", "app?limit=400s", true, 400),
-        ("postgres", "app?limit=20s", false, 20),
+        ("postgres", "app?timeout=400s", true, 400),
+        ("postgres", "app?timeout=20s", false, 20),
         ("mysql", "app", true, 60),
-        ("mysql", "app?limit=400s", true, 400),
-        ("mysql", "app?limit=20s", false, 20),
+        ("mysql", "app?timeout=400s", true, 400),
+        ("mysql", "app?timeout=20s", false, 20),
     ] {
         let (_server, address) = silent_server();
         let url = format!("{scheme}://me:hunter2@{address}/{rest}");
@@ -70,9 +70,9 @@ async fn a_silent_server_is_named_after_five_seconds_and_in_the_error() {
 async fn a_silent_redis_is_logged_only_if_its_timeout_is_long() {
     for (scheme, rest, expected) in [
         ("redis", "0", 0),
-        ("redis", "0?limit=60s", 1),
-        ("redis-cluster", "0?limit=60s", 1),
-        ("redis-sentinel", "main?limit=60s", 1),
+        ("redis", "0?timeout=60s", 1),
+        ("redis-cluster", "0?timeout=60s", 1),
+        ("redis-sentinel", "main?timeout=60s", 1),
     ] {
         let (_server, address) = silent_server();
         let url = format!("{scheme}://me:hunter2@{address}/{rest}");

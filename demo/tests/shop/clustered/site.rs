@@ -36,7 +36,7 @@ impl Nodes {
     pub(super) fn url(&self, index: usize) -> String {
         let (host, limit) = (&self.host, self.limit);
         format!(
-            "cluster://shop@{host}:{}?seeds={host}:7001,{host}:7002,{host}:7003&limit={limit}&wait=60s",
+            "cluster://shop@{host}:{}?seeds={host}:7001,{host}:7002,{host}:7003&timeout={limit}&wait=60s",
             7001 + index
         )
     }
