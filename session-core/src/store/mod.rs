@@ -44,7 +44,7 @@ mod shared;
 
 pub use client::{batch, login, pem, runtime, wait};
 #[doc(hidden)]
-pub use client::{listener, pool, server_url, startup};
+pub use client::{listener, pool, server_url, startup, throttle};
 #[doc(hidden)]
 pub use contract::metadata;
 pub use contract::{bulk, feed};

@@ -4,15 +4,16 @@
 //! their memory, their calls and their lines in the log all need a limit.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::time::Instant;
 
 use crate::id::SessionId;
 use crate::session::observe::log::TARGET;
-use crate::store::wait::Deadline;
+use crate::store::throttle::Throttle;
+use crate::store::wait::{self, Deadline};
 
 /// The largest number of sign-outs that wait for the store.
 const MAX_WAITING: usize = 10_000;
@@ -28,15 +29,9 @@ pub(crate) struct RetryLimits {
     waiting: Arc<Semaphore>,
     running: Semaphore,
     jitter: AtomicU8,
-    log: Mutex<LogBudget>,
-}
-
-#[derive(Debug, Default)]
-struct LogBudget {
-    lines_left: u32,
-    refills_at: Option<Deadline>,
+    log: Throttle<Instant>,
     /// The number of sign-outs that were given up, with or without a line.
-    total: u64,
+    given_up: AtomicU64,
 }
 
 impl RetryLimits {
@@ -45,7 +40,8 @@ impl RetryLimits {
             waiting: Arc::new(Semaphore::new(MAX_WAITING)),
             running: Semaphore::new(MAX_RUNNING),
             jitter: AtomicU8::new(0),
-            log: Mutex::default(),
+            log: Throttle::new(MAX_LINES, LOG_PERIOD),
+            given_up: AtomicU64::new(0),
         }
     }
 
@@ -68,9 +64,10 @@ impl RetryLimits {
 
     /// Logs a sign-out that is given up, unless the log has just had too many.
     pub(super) fn log_given_up(&self, session: Option<SessionId>, reason: &str) {
-        let Some(total) = self.log.lock().spend() else {
+        let total = self.given_up.fetch_add(1, Ordering::Relaxed) + 1;
+        if self.log.admit(wait::now()).is_none() {
             return;
-        };
+        }
 
         tracing::warn!(
             target: TARGET,
@@ -78,19 +75,5 @@ impl RetryLimits {
             total,
             "a failed sign-out was given up, so a copy of its cookie may still work: {reason}"
         );
-    }
-}
-
-impl LogBudget {
-    /// Counts a sign-out, and returns the total if there is a line left for it.
-    fn spend(&mut self) -> Option<u64> {
-        if self.refills_at.is_none_or(Deadline::has_passed) {
-            self.refills_at = Some(Deadline::after(LOG_PERIOD));
-            self.lines_left = MAX_LINES;
-        }
-
-        self.total += 1;
-        self.lines_left = self.lines_left.checked_sub(1)?;
-        Some(self.total)
     }
 }

@@ -5,21 +5,30 @@
 use std::error::Error;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-
 use super::log::TARGET;
 use crate::limits::TooLarge;
 use crate::name::EntryName;
 use crate::store::StoreError;
+use crate::store::throttle::Throttle;
 use crate::time::Timestamp;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct SizeLog {
-    refused_entries: Mutex<Throttle>,
-    refused_writes: Mutex<Throttle>,
-    dropped_entries: Mutex<Throttle>,
+    refused_entries: Throttle<Timestamp>,
+    refused_writes: Throttle<Timestamp>,
+    dropped_entries: Throttle<Timestamp>,
+}
+
+impl Default for SizeLog {
+    fn default() -> Self {
+        Self {
+            refused_entries: Throttle::new(1, INTERVAL),
+            refused_writes: Throttle::new(1, INTERVAL),
+            dropped_entries: Throttle::new(1, INTERVAL),
+        }
+    }
 }
 
 impl SizeLog {
@@ -31,7 +40,7 @@ impl SizeLog {
         limit: &'static str,
         now: Timestamp,
     ) {
-        let Some(skipped) = self.refused_entries.lock().admit(now) else {
+        let Some(skipped) = self.refused_entries.admit(now) else {
             return;
         };
         tracing::warn!(
@@ -45,7 +54,7 @@ impl SizeLog {
     }
 
     pub(super) fn write_refused(&self, error: &StoreError, now: Timestamp) {
-        let Some(skipped) = self.refused_writes.lock().admit(now) else {
+        let Some(skipped) = self.refused_writes.admit(now) else {
             return;
         };
         tracing::warn!(
@@ -57,7 +66,7 @@ impl SizeLog {
     }
 
     pub(crate) fn entries_dropped(&self, step: &'static str, now: Timestamp) {
-        let Some(skipped) = self.dropped_entries.lock().admit(now) else {
+        let Some(skipped) = self.dropped_entries.admit(now) else {
             return;
         };
         tracing::warn!(
@@ -66,24 +75,5 @@ impl SizeLog {
             skipped,
             "entries were dropped, because they do not fit into the new session"
         );
-    }
-}
-
-#[derive(Debug, Default)]
-struct Throttle {
-    logged_at: Option<Timestamp>,
-    skipped: u64,
-}
-
-impl Throttle {
-    /// Returns the number of lines skipped since the last one, or `None` to skip this one.
-    fn admit(&mut self, now: Timestamp) -> Option<u64> {
-        if self.logged_at.is_some_and(|at| now.since(at) < INTERVAL) {
-            self.skipped += 1;
-            return None;
-        }
-
-        self.logged_at = Some(now);
-        Some(std::mem::take(&mut self.skipped))
     }
 }

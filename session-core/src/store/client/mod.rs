@@ -6,6 +6,7 @@
 //! | queueing for it | `batch`, `limiter` and `pool`, which queue in a `backlog` and read `hints` |
 //! | its notifications and its clock | `listener`, `estimate` |
 //! | tasks and timeouts | `runtime`, `wait` |
+//! | the log | `throttle` |
 
 pub(crate) mod backlog;
 pub mod batch;
@@ -24,4 +25,6 @@ pub mod runtime;
 pub mod server_url;
 #[doc(hidden)]
 pub mod startup;
+#[doc(hidden)]
+pub mod throttle;
 pub mod wait;
