@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use session_core::store::backoff::Backoff;
 use session_core::store::runtime::{Daemon, Home};
 use session_core::store::{
     Abilities, ApplyOutcome, Change, ClockSource, CreateOutcome, ErrorKind, Freshness, LoadOutcome,
@@ -17,10 +18,8 @@ use tokio::time::{sleep, timeout};
 
 use crate::combined;
 
-/// The backoff after the first failure. It doubles with each further one.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
-/// The maximum backoff between two attempts.
-const MAX_BACKOFF: Duration = Duration::from_secs(5);
+/// The pauses between attempts.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
 /// The timeout of an attempt, longer than the 60 s of an SQL login, whose error names the server.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
 /// The longest wait for the application's runtime to begin an attempt.
@@ -133,7 +132,7 @@ where
     F: Fn() -> O + Send + Sync + 'static,
     O: Future<Output = Result<S, StoreError>> + Send + 'static,
 {
-    let mut backoff = INITIAL_BACKOFF;
+    let mut retries = 0;
     while shared.strong_count() > 0 {
         let open = Arc::clone(&open);
         let attempt = home.run(HOME_TIMEOUT, async move { open().await });
@@ -163,8 +162,8 @@ where
 
         // Held during the sleep, this would keep the state alive after its last user is gone.
         drop(shared);
-        sleep(backoff).await;
-        backoff = MAX_BACKOFF.min(backoff * 2);
+        sleep(BACKOFF.delay(retries)).await;
+        retries += 1;
     }
 }
 

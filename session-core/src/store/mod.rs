@@ -42,9 +42,9 @@ pub(crate) mod client;
 mod contract;
 mod shared;
 
-pub use client::{batch, login, pem, runtime, wait};
 #[doc(hidden)]
-pub use client::{listener, pool, server_url, startup, throttle};
+pub use client::{backoff, listener, pool, server_url, startup, throttle};
+pub use client::{batch, login, pem, runtime, wait};
 #[doc(hidden)]
 pub use contract::metadata;
 pub use contract::{bulk, feed};

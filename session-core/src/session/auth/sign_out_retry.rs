@@ -20,14 +20,14 @@ use crate::session::request::handle::SessionHandle;
 use crate::session::request::verdict::{Status, Verdict};
 use crate::session::sessions::{Sessions, Shared};
 use crate::session::stored::end::Leaving;
+use crate::store::backoff::Backoff;
 use crate::store::wait::Deadline;
 use crate::store::{Applied, ErrorKind, StoreError};
 
 /// The time after which a sign-out is given up.
 const TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// The pause before the first attempt. It doubles up to [`MAX_PAUSE`], and jitter is added.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_secs(8);
+/// The pauses before the attempts. Jitter is added to them.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(8));
 
 /// The step at which a sign-out has failed.
 enum Step {
@@ -81,7 +81,7 @@ impl SessionHandle {
             failure: Some("the application is shutting down"),
         };
 
-        if !shared.deferred.is_allowed() || sessions.timer(FIRST_PAUSE).is_none() {
+        if !shared.deferred.is_allowed() || sessions.timer(BACKOFF.delay(0)).is_none() {
             retry.failure = Some("background writes are off");
         } else if retry.step.session().is_none() {
             // Only the application's hook can check that, and it may need the handler's task.
@@ -98,11 +98,11 @@ impl SessionHandle {
 impl Retry {
     async fn run(mut self) {
         let deadline = Deadline::after(TIMEOUT);
-        let mut pause = FIRST_PAUSE;
+        let mut attempt = 0;
 
         while !deadline.has_passed() {
-            tokio::time::sleep(self.limits.with_jitter(pause)).await;
-            pause = MAX_PAUSE.min(pause * 2);
+            tokio::time::sleep(self.limits.with_jitter(BACKOFF.delay(attempt))).await;
+            attempt += 1;
 
             let Some(turn) = self.limits.turn(deadline).await else {
                 break;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::id::SessionId;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
+use crate::store::backoff::Backoff;
 use crate::store::record::Record;
 use crate::store::wait::Deadline;
 use crate::store::{
@@ -207,9 +208,6 @@ where
 
 /// Waits for a random time of up to 64 ms, so that faster requests can finish.
 pub(crate) async fn back_off(attempt: u32) {
-    let [random] = crate::random::bytes();
-    // The limit doubles with each attempt, up to 2^6 ms. The random byte picks a fraction of it.
-    let max_millis = 1_u64 << attempt.min(6);
-    let millis = u64::from(random) * max_millis / 256;
-    tokio::time::sleep(Duration::from_millis(millis)).await;
+    const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(64));
+    tokio::time::sleep(BACKOFF.random_delay(attempt)).await;
 }

@@ -5,10 +5,12 @@
 //! | reaching the server | `server_url`, `login`, `pem`, `redact`, `startup` |
 //! | queueing for it | `batch`, `limiter` and `pool`, which queue in a `backlog` and read `hints` |
 //! | its notifications and its clock | `listener`, `estimate` |
-//! | tasks and timeouts | `runtime`, `wait` |
+//! | tasks, timeouts and retries | `runtime`, `wait`, `backoff` |
 //! | the log | `throttle` |
 
 pub(crate) mod backlog;
+#[doc(hidden)]
+pub mod backoff;
 pub mod batch;
 pub(crate) mod estimate;
 pub(crate) mod hints;

@@ -7,7 +7,7 @@ use crate::store::client::wait::Deadline;
 use crate::store::contract::abilities::PurgeExpired;
 use crate::store::contract::error::{StoreError, skip_corrupt};
 use crate::store::record::Record;
-use crate::store::shared::database::retry::{Backoff, retry, unless_overtaken};
+use crate::store::shared::database::retry::{back_off, retry, unless_overtaken};
 use crate::store::shared::database::rows::{self, millis};
 use crate::store::shared::database::store::PAGE_ROWS;
 use crate::store::shared::database::{
@@ -36,7 +36,7 @@ impl<D: Database> DatabaseStore<D> {
     ) -> Result<(), StoreError> {
         let mut deadline = Deadline::after(self.facts.time_limit);
         let page = self.limits().rows.clamp(1, PAGE_ROWS);
-        let mut backoff = Backoff::new();
+        let mut conflicts = 0;
         let mut previous = None;
 
         while purged.len() < batch {
@@ -59,7 +59,8 @@ impl<D: Database> DatabaseStore<D> {
             }
 
             let Some(removed) = self.remove(&expired, deadline).await? else {
-                deadline.within(backoff.pause()).await;
+                deadline.within(back_off(conflicts)).await;
+                conflicts += 1;
                 continue;
             };
 

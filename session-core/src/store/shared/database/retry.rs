@@ -2,27 +2,16 @@
 
 use std::time::Duration;
 
-use crate::random;
+use crate::store::backoff::Backoff;
 use crate::store::shared::database::{Failure, Overtaken};
 
-/// The longest pause. After longer ones, a server would rarely win a busy shard within its timeout.
-const MAX_PAUSE_MILLIS: u64 = 16;
+const MILLISECOND: Duration = Duration::from_millis(1);
+/// After longer pauses, a server would rarely win a busy shard within its timeout.
+const BACKOFF: Backoff = Backoff::new(MILLISECOND, Duration::from_millis(16));
 
-/// Exponential backoff with jitter, so that transactions that collided do not collide again.
-pub(super) struct Backoff {
-    max_millis: u64,
-}
-
-impl Backoff {
-    pub(super) const fn new() -> Self {
-        Self { max_millis: 1 }
-    }
-
-    pub(super) async fn pause(&mut self) {
-        let millis = 1 + random::number() % self.max_millis;
-        self.max_millis = MAX_PAUSE_MILLIS.min(2 * self.max_millis);
-        tokio::time::sleep(Duration::from_millis(millis)).await;
-    }
+/// Waits for a random time of 1 to 16 ms, so that transactions that collided do not collide again.
+pub(super) async fn back_off(attempt: u32) {
+    tokio::time::sleep(MILLISECOND + BACKOFF.random_delay(attempt)).await;
 }
 
 /// Repeats `attempt` for as long as it is [`Overtaken`]. The caller sets the deadline.
@@ -30,12 +19,13 @@ pub(super) async fn retry<T, F>(attempt: impl Fn() -> F) -> Result<T, Failure>
 where
     F: Future<Output = Result<T, Failure>>,
 {
-    let mut backoff = Backoff::new();
+    let mut conflicts = 0;
     loop {
         if let Some(output) = unless_overtaken(attempt()).await? {
             return Ok(output);
         }
-        backoff.pause().await;
+        back_off(conflicts).await;
+        conflicts += 1;
     }
 }
 
