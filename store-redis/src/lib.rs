@@ -13,36 +13,26 @@
 //!
 //! # Guarantees
 //!
-//! The store is [`Linearizable`](session_core::store::Consistency::Linearizable). Expiry follows
-//! the **server's clock**: sessions expire to the millisecond, and Redis removes them
-//! automatically. On Upstash, whose reads may lag, it is not linearizable, and warns at the start.
-//! It also warns on an Active-Active database, where a change in one region can undo a sign-out in
-//! another.
+//! - The store is [`Linearizable`](session_core::store::Consistency::Linearizable).
+//! - Sessions expire by the **server's clock**, to the millisecond, and Redis removes them itself.
+//! - Every call ends within the [timeout](RedisStoreBuilder::timeout).
+//! - A command that may have been executed is never sent again. If its reply is lost, the call
+//!   fails with `Unavailable`, and its outcome is
+//!   [`Unknown`](session_core::store::Applied::Unknown).
 //!
-//! Most calls take one round trip. A load is one `GETRANGE`; a session of more than 32 KiB takes a
-//! second or third, which concurrent loads share. A change is applied to the caller's copy, and
-//! written if the session has not changed since; if it has, the change is applied to what the
-//! server has. Where one command of Redis can do that, it is used: `SET … NX` for a visitor's new
-//! session, and `SET … IFEQ` for edits, if the server is Valkey 8.1, Redis 8.4 or newer, and
-//! neither has replicas nor was one, since older ones would skip it. The store notices a new
-//! replica within a second: keep `repl-diskless-sync-delay` above that if the replica is older than
-//! its master.
+//! # Requirements
 //!
-//! Everything else is a script on one slot of a cluster, which works because a session's id
-//! contains the shard of its subject. If a session of 1 KB or more keeps its length, as it does
-//! when a counter or a time changes, the script is sent only what differs.
-//!
-//! Only `delete_many` sends a script with keys of several slots, and never to a cluster. If a proxy
-//! refuses that script, the sessions are ended one by one.
-//!
-//! Every call ends within the [timeout](RedisStoreBuilder::timeout). A command that may have
-//! been executed is never sent again: if its reply is lost, the call fails with `Unavailable`, and
-//! its outcome is [`Unknown`](session_core::store::Applied::Unknown).
+//! | server | what happens |
+//! |---|---|
+//! | older than 6.2, such as Azure Cache for Redis | It is refused. |
+//! | evicts keys when its memory is full | It is refused, unless you [allow its policy](RedisStoreBuilder::allow_eviction). If eviction is turned on later, the store keeps running, and the log and the health check say what to do. |
+//! | Upstash | The store warns at startup: reads may lag, so it is not linearizable. |
+//! | an Active-Active database | The store warns at startup: a change in one region can undo a sign-out in another. |
 //!
 //! # Durability
 //!
-//! Redis acknowledges writes before they are durable. What survives depends on its configuration.
-//! The end of a session can be lost like any other write.
+//! Redis acknowledges writes before they are durable, so what survives a failure depends on its
+//! configuration. A sign-out can be lost like any other write.
 //!
 //! | event | possible loss |
 //! |---|---|
@@ -53,32 +43,61 @@
 //! | a replica takes over (Sentinel, Cluster) | writes that the replica had not received; [`replicas_ack`](RedisStoreBuilder::replicas_ack) makes that rare |
 //! | `SENTINEL FAILOVER` | writes until the sentinels name the new master, which the store asks five times a second; none if you pause writes first |
 //! | a master is partitioned together with some clients | writes of these clients until it notices; set `min-replicas-to-write` |
-//! | the memory is full | none: sessions that are new or grow are refused with `Full`, anonymous ones from four fifths of the memory, one-time links from nine tenths; ends, revocations, refreshes of tokens and touches still work |
 //!
-//! A server that evicts keys when its memory is full is refused, unless its policy is
-//! [allowed](RedisStoreBuilder::allow_eviction). One that is set to evict while it is in use stays
-//! in use, and the log and the application's health say what to do. A server older than 6.2, such
-//! as Azure Cache for Redis, is refused, too. While a slot of a cluster moves to another node,
-//! calls that need several of its keys, such as sign-ins and signing out everywhere, wait for it.
-//! After three quarters of the timeout they fail with `Unavailable`, and without effect.
+//! When its memory fills up, nothing is lost. Sign-outs, revocations, token refreshes and touches
+//! still work, but sessions that are new or grow are refused with `Full`: anonymous ones from 80 %
+//! of the memory, one-time links from 90 %, and the others once it is full.
 //!
-//! # Finding the right server
+//! # Failover and discovery
 //!
-//! Addresses change hands, so each new connection checks whom it has reached. In doubt, calls fail
-//! with `Unavailable`. Every IP address of a host name counts as a sentinel, or a node, of its own.
+//! An address can pass to another server, so each new connection checks which one it has reached.
+//! When in doubt, calls fail with `Unavailable`. Each IP address of a host name counts as a
+//! separate sentinel or node.
 //!
-//! - **Sentinels** are all asked. Among the masters that answer, the highest `config-epoch` wins,
-//!   then the majority, then the current one. While a master that most of them name is down, no
-//!   other takes its place, if it was elected or is the current one. The health reports a
-//!   disagreement after ten seconds. Sentinels behind one IP address count as one, so on Kubernetes
-//!   use their headless Service. A silent one delays the start by a quarter of the timeout.
-//! - **A cluster** is known by the ids of its nodes, and a node that reaches most masters is
-//!   believed before one that does not. The store moves to another cluster only if the URL leads
-//!   there, and no node of the old one answers. A master that is in use keeps its address while
-//!   it answers there. If a cluster has only one master, that is believed while it answers, so stop
-//!   it before you force a takeover by a replica that cannot reach it.
-//! - **A single address** must lead to one master. The store notices a replica behind it, but not a
-//!   second master.
+//! **A single address** must lead to one master. The store detects a replica behind it, but not a
+//! second master.
+//!
+//! **With Sentinel,** the store queries all sentinels. One that does not reply delays startup by a
+//! quarter of the timeout.
+//!
+//! - If they name different masters, it chooses among those that reply: by the highest
+//!   `config-epoch`, then by majority, and then the one in use. The health check reports a
+//!   disagreement that lasts ten seconds.
+//! - If the master that most of them name is down, and it was elected or is the one in use, the
+//!   store uses no other in its place.
+//! - Sentinels behind one IP address count as one. On Kubernetes, use their headless Service.
+//!
+//! **With Cluster,** the store recognises its cluster by the ids of the nodes, and prefers the view
+//! of a node that reaches most masters.
+//!
+//! - It switches to another cluster only if the URL leads there, and no node of the old one
+//!   replies.
+//! - It keeps the address of a master in use for as long as that master replies there.
+//! - If the cluster has only one master, the store trusts it for as long as it replies. Stop that
+//!   master before you force a takeover by a replica that cannot reach it.
+//! - While a slot migrates, calls that need several of its keys wait, such as sign-ins and signing
+//!   out everywhere. After three quarters of the timeout they fail with `Unavailable`, and have no
+//!   effect.
+//!
+//! # Commands
+//!
+//! Most calls take one round trip. A change is computed on the caller's copy of the session, and
+//! written only if the session is unchanged. Otherwise it is computed again on the server's copy.
+//!
+//! | call | command |
+//! |---|---|
+//! | a load | `GETRANGE`. A session over 32 KiB takes one or two more, which concurrent loads share |
+//! | a visitor's new session | `SET … NX` |
+//! | an edit | `SET … IFEQ` where possible, otherwise a script |
+//! | `delete_many` | a script with keys of several slots, except on a cluster. If a proxy refuses it, the sessions are ended one by one |
+//! | anything else | a script on one slot, since a session's id contains the shard of its subject |
+//!
+//! If a session of 1 KB or more keeps its length, as when a counter or a time changes, the script
+//! is sent only the bytes that differ.
+//!
+//! `SET … IFEQ` needs Valkey 8.1 or Redis 8.4. An older replica would skip that command, so it is
+//! not used on a server that has replicas, or was one. The store detects a new replica within a
+//! second: if the replica is older than its master, keep `repl-diskless-sync-delay` above that.
 //!
 //! # Looking at sessions
 //!
@@ -103,13 +122,17 @@
 //!     +zadd +zrange +zrandmember +zrem +publish +subscribe +ping +info +scan +select
 //! ```
 //!
-//! On the sentinels, the store needs `+sentinel|get-master-addr-by-name`. With `+sentinel|master`
-//! it compares epochs, and with `+sentinel|myid` it counts a sentinel with several IP addresses
-//! once. A cluster also needs `+cluster|slots +cluster|nodes +cluster|keyslot +asking`,
-//! `replicas_ack` needs `+wait`, and a test clock `+pexpire`. The store checks most of them when it
-//! connects. From Redis 7.2 on, each new connection is noted in `ACL LOG` unless the user also has
-//! `+client|setinfo`. Application servers of Release 2 also need `+mget +zscore`, and those of
-//! Release 1 `+rename +zscore`.
+//! Some setups need more. The store checks most permissions when it connects.
+//!
+//! - **Sentinel:** `+sentinel|get-master-addr-by-name`, on the sentinels. With `+sentinel|master`
+//!   the store also compares epochs, and with `+sentinel|myid` it counts a sentinel with several IP
+//!   addresses once.
+//! - **Cluster:** `+cluster|slots +cluster|nodes +cluster|keyslot +asking`.
+//! - **`replicas_ack`:** `+wait`.
+//! - **A test clock:** `+pexpire`.
+//! - **Redis 7.2 or newer:** `+client|setinfo`, or each new connection is noted in `ACL LOG`.
+//! - **Older application servers:** `+mget +zscore` for Release 2, and `+rename +zscore` for
+//!   Release 1.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![allow(

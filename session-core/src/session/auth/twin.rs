@@ -1,11 +1,18 @@
-//! A sign-in form that is sent twice, as after a double click.
+//! Keeping a session's entries when a sign-in form is sent twice, as after a double click.
 //!
-//! The first click's next page may end the previous session while the second click still hashes
-//! the password. The entries are then only in the first click's session, the *twin*. A tombstone
-//! does not name it, so the second click looks for it among the sessions of its own user.
+//! A sign-in copies entries, such as a cart, from the previous session to the new one. With two
+//! clicks, this can happen:
 //!
-//! The cookie of both clicks may be planted or stolen, and the twin may have entries that grant
-//! something. So they go only to a sign-in that has proved the same, in the same way, just after.
+//! 1. The first click signs in. Its new session, the *twin*, gets the entries.
+//! 2. The browser loads the next page with the new cookie, which ends the previous session.
+//! 3. The second click has finished hashing the password, and finds nothing left to copy.
+//!
+//! So the second click copies from the twin instead. The previous session's tombstone does not name
+//! the twin, so it searches the sessions of the user who is signing in.
+//!
+//! The cookie that both clicks sent may be planted or stolen, and the twin's entries may grant
+//! rights. So a session counts as the twin only if its sign-in was at most [`MAX_GAP`] ago, and had
+//! the same user, cookie, path, factors and password stamp.
 
 use std::time::Duration;
 

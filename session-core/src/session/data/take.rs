@@ -13,9 +13,9 @@ use crate::session::stored::entry::{decode, encode, writable};
 use crate::store::Change;
 use crate::value::JsonText;
 
-/// A caller that had to wait for its turn has probably lost the value to another. So it passes the
-/// turn on before it checks: otherwise the last of a thousand would wait for a thousand loads. It
-/// does so only this many times, because a stream of updates would keep it waiting for ever.
+/// The number of times that a caller who had to wait gives up its turn before it reloads. Otherwise
+/// the last of a thousand callers would wait for a thousand loads. After that it keeps the turn,
+/// because a stream of updates could starve it.
 const TURNS_PASSED: u32 = 2;
 
 impl SessionHandle {
@@ -39,8 +39,8 @@ impl SessionHandle {
     ///
     /// # Limits
     ///
-    /// - It is once for each session. A sign-in and [`sign_out_keeping`](Self::sign_out_keeping) copy
-    ///   entries to a new one, where the value can be taken again.
+    /// - It is once for each session. A sign-in and [`sign_out_keeping`](Self::sign_out_keeping)
+    ///   copy entries to a new one, where the value can be taken again.
     /// - A prefetch takes the value like any other request.
     /// - A concurrent `get` and `insert` can write the value back. Change it only with `update`.
     /// - The value does not come back if the handler fails afterwards.
@@ -134,18 +134,25 @@ impl SessionHandle {
                 return Ok(None);
             };
 
-            let mut is_outdated = false;
             if turn.is_none() {
-                let next = self.update_turn(id).await?;
-                is_outdated = next.had_to_wait();
-                turn = (!is_outdated || attempt >= TURNS_PASSED).then_some(next);
+                let new_turn = turn.insert(self.update_turn(id).await?);
+
+                // Another caller went first, and has probably taken the value.
+                if new_turn.had_to_wait() {
+                    if attempt < TURNS_PASSED {
+                        // The next caller need not wait for this one's reload.
+                        turn = None;
+                    }
+                    self.reload().await?;
+                    continue;
+                }
             }
 
             let removal = match rest {
                 Some(rest) => Change::new().set(name.clone(), rest),
                 None => Change::new().remove(name.clone()),
             };
-            if !is_outdated && self.try_guarded(live, removal, attempt).await? {
+            if self.try_guarded(live, removal, attempt).await? {
                 return Ok(Some(taken));
             }
             self.reload().await?;
@@ -171,9 +178,12 @@ impl SessionHandle {
             && !self.opened().presented.bypasses_cache;
         let may_be_outdated = (may_be_cached || is_committed) && self.live().is_some();
 
-        let is_absent = split(text.as_deref()).map(|part| part.is_none());
-        if !may_be_outdated || matches!(is_absent, Ok(false)) {
-            return is_absent;
+        match split(text.as_deref()) {
+            Ok(Some(_)) => return Ok(false),
+            // An old copy proves neither that the value is absent, nor that it is unreadable.
+            _ if may_be_outdated => {}
+            Ok(None) => return Ok(true),
+            Err(error) => return Err(error),
         }
 
         self.reload().await?;

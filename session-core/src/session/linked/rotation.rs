@@ -187,7 +187,8 @@ impl SessionHandle {
                 NumberCheck::Repeated(_) | NumberCheck::Reused if !is_from_source => {}
                 NumberCheck::Repeated(newest) => return Ok(newest),
                 NumberCheck::Reused => {
-                    return Err(self.end_on_reuse(&live, presented, repeats).await?);
+                    self.end_on_reuse(&live, presented, repeats).await?;
+                    return Err(SessionError::Reused);
                 }
             }
 
@@ -198,20 +199,20 @@ impl SessionHandle {
         Err(SessionError::Conflict)
     }
 
-    /// Ends the session for the owner and the thief, because nobody can tell them apart. `Ok` holds
-    /// the error with which to refuse the request, and `Err` a failure to end the session.
+    /// Ends the session for the owner and the thief, because nobody can tell them apart.
     async fn end_on_reuse(
         &self,
         live: &Live,
         presented: u32,
         repeats: Repeats,
-    ) -> Result<SessionError, SessionError> {
+    ) -> Result<(), SessionError> {
         let sessions = self.sessions();
         sessions.report_for_record(EventKind::ReuseSuspected, live.id, &live.record);
 
-        // An application without a window has chosen to be strict.
-        let last = Exchange::last_of(&live.record)?;
-        if last.spent == Some(presented) && !repeats.window.is_zero() {
+        // A client whose response was lost repeats the number that was spent last. An application
+        // without a window has chosen to be strict about that, and needs no advice.
+        let was_spent_last = Exchange::last_of(&live.record)?.spent == Some(presented);
+        if was_spent_last && !repeats.window.is_zero() {
             advice::reuse_may_be_a_lost_response();
         }
 
@@ -219,7 +220,7 @@ impl SessionHandle {
             .end(live.id, EndCause::ReuseSuspected, Some(&live.record))
             .await?;
         self.state(|state| state.mark_ended(live.id));
-        Ok(SessionError::Reused)
+        Ok(())
     }
 }
 
