@@ -146,7 +146,10 @@ impl SessionHandle {
 
             match refresh_token::check_number(&live.record, number, now, repeats)? {
                 NumberCheck::Exchangeable(..) | NumberCheck::Repeated(_) => Ok(()),
-                NumberCheck::Reused => Err(session.end_on_reuse(&live, number, repeats).await?),
+                NumberCheck::Reused => {
+                    session.end_on_reuse(&live, number, repeats).await?;
+                    Err(SessionError::Reused)
+                }
             }
         })
         .await
