@@ -3,8 +3,6 @@
 //! The layer's bounds limit the size of the plain text. The store behind it sees only the encrypted
 //! text, so they are enforced here.
 
-use std::collections::BTreeMap;
-
 use session_core::JsonText;
 use session_core::store::record::EntryName;
 use session_core::store::{
@@ -21,15 +19,16 @@ const MAX_ATTEMPTS: usize = 64;
 const MAX_SESSION_BYTES: usize = 1 << 30;
 
 impl<S: SessionStore> Encrypted<S> {
-    /// Encrypts a new session. One that is too large gets an entry that the store refuses, because
-    /// other reasons to refuse it take precedence, and only the store knows them.
-    pub(super) fn sealed_new(
+    /// Encrypts the session of a sign-in. One that is too large gets an entry that the store
+    /// refuses: the contract puts `Revoked`, `Exists` and `LimitReached` first, and only the store
+    /// knows whether they apply.
+    pub(super) fn sealed_sign_in(
         &self,
         id: SessionId,
         record: &NewRecord,
-        subject: Option<&Subject>,
+        subject: &Subject,
     ) -> NewRecord {
-        let sealed = self.cipher().seal_new(id, record, subject);
+        let sealed = self.cipher().seal_new(id, record, Some(subject));
         match record.check(&self.facts().bounds) {
             Ok(()) => sealed,
             Err(_) => sealed.with_entries(self.too_long()),
@@ -67,14 +66,12 @@ impl<S: SessionStore> Encrypted<S> {
                 return self.opened_outcome(id, applied);
             }
 
-            let attempt = if !fits(bounds, change, &record) {
-                // Make the store refuse the change, rather than refusing it here: only the store
-                // knows whether a conflict or the end of the session takes precedence.
-                let too_long = self.too_long().into_iter();
-                too_long.fold(sealed.clone(), |change, (name, text)| {
-                    change.set(name, text)
-                })
-            } else if sealed.guard().is_none() {
+            // Not at this server's time, by which the session might seem to have expired.
+            if let Err(refusal) = record.apply(change, record.last_seen_at(), bounds) {
+                return self.facts().refused(refusal);
+            }
+
+            let attempt = if sealed.guard().is_none() {
                 sealed.clone().guarded_by(stored.revision())
             } else {
                 sealed.clone()
@@ -162,24 +159,4 @@ fn is_far_from(bounds: &Bounds, change: &Change, seen: Option<&Record>) -> bool 
     lens.all(|len| len <= bounds.value_bytes)
         && present + added <= bounds.session_bytes / 2
         && entries <= bounds.entries / 2
-}
-
-/// Returns whether the record stays within the bounds after the change.
-fn fits(bounds: &Bounds, change: &Change, record: &Record) -> bool {
-    let kept = record.entries().filter(|(name, _)| {
-        let is_reserved = EntryName::new(name).is_ok_and(|name| name.is_reserved());
-        !change.clears() || is_reserved
-    });
-    let mut entries: BTreeMap<_, _> = kept.map(|(name, text)| (name, text.len())).collect();
-
-    for (name, value) in change.edits() {
-        match value {
-            Some(value) if value.as_str().len() > bounds.value_bytes => return false,
-            Some(value) => entries.insert(name.as_str(), value.as_str().len()),
-            None => entries.remove(name.as_str()),
-        };
-    }
-
-    let bytes: usize = entries.iter().map(|(name, len)| name.len() + len).sum();
-    !change.needs_room() || entries.len() <= bounds.entries && bytes <= bounds.session_bytes
 }

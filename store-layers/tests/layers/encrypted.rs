@@ -4,11 +4,12 @@
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;
 use session_core::store::metadata::NOTICES;
-use session_core::store::record::EntryName;
+use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
-    Bounds, Change, Freshness, LoadOutcome, Record, SessionId, SessionStore, Subject,
+    Bounds, Change, Freshness, LoadOutcome, NewRecord, Record, SessionId, SessionStore, Shard,
+    Subject,
 };
-use session_core::{ErrorKind, JsonText, ProviderSession, Sessions, SignIn};
+use session_core::{ErrorKind, JsonText, ProviderSession, Sessions, SignIn, Timeouts};
 use store_layers::{Draining, Encrypted, EncryptedBuilder, EncryptionKey};
 use store_memory::MemoryStore;
 
@@ -349,19 +350,32 @@ fn a_key_is_read_however_it_was_saved() {
     assert!(pattern.to_string().contains("random"));
 }
 
-/// Saves a new session that is too large for the `small` store, in the default one that replaces
+/// Stores a new session that is too large for the `small` store, in the default one that replaces
 /// it. Returns the records that this leaves there.
-async fn records_after_an_oversized_write(small: Bounds) -> Vec<(SessionId, Record)> {
+async fn records_after_an_oversized_write(
+    small: Bounds,
+    user: Option<&str>,
+) -> Vec<(SessionId, Record)> {
     let large = MemoryStore::new();
     let small = MemoryStore::builder().bounds(small).build();
     let draining = Draining::new(large.clone(), small).unwrap();
     draining.switch();
 
-    let sessions = Sessions::new(Encrypted::builder(draining, key(OLD)).build());
-    let session = sessions.open(Presented::nothing());
-    let addresses = "12 Main Street".repeat(2_500);
-    session.insert("addresses", &addresses).await.unwrap();
-    session.save().await.unwrap_err();
+    let store = Encrypted::builder(draining, key(OLD)).build();
+    let name = EntryName::new("addresses").unwrap();
+    let addresses = JsonText::encode(&"12 Main Street".repeat(5_000)).unwrap();
+    let new = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
+        .with_entries([(name, addresses)]);
+
+    if let Some(user) = user {
+        let user = Subject::new(user).unwrap();
+        let id = SessionId::generate(store.facts().sharding.shard_of(&user));
+        let ticket = store.ticket(&user).await.unwrap();
+        let _ = store.sign_in(&ticket, id, &new, None).await;
+    } else {
+        let id = SessionId::generate(Shard::random());
+        store.create(id, &new).await.unwrap_err();
+    }
 
     let scan = large.abilities().scan.unwrap();
     let mut records = scan.scan(None, 100).await.unwrap();
@@ -375,11 +389,17 @@ async fn stores_with_unequal_bounds_get_no_plain_text() {
         session_bytes: 64 << 10,
         ..Bounds::default()
     };
-    assert!(records_after_an_oversized_write(small).await.is_empty());
+    for user in [None, Some("alice")] {
+        let records = records_after_an_oversized_write(small, user).await;
+        assert!(records.is_empty());
+    }
 
-    // Now the larger store accepts the write that it is meant to refuse.
     small.value_bytes = small.session_bytes;
-    for (_, record) in records_after_an_oversized_write(small).await {
+    let records = records_after_an_oversized_write(small, None).await;
+    assert!(records.is_empty());
+
+    // Now the larger store accepts the sign-in that it is meant to refuse.
+    for (_, record) in records_after_an_oversized_write(small, Some("alice")).await {
         assert!(!String::from_utf8_lossy(record.as_bytes()).contains("Main Street"));
     }
 }
