@@ -34,7 +34,8 @@ impl Sessions {
     /// each with what it held. Does nothing if the store removes them on its own.
     ///
     /// This runs every minute in the background, unless
-    /// [`SessionsBuilder::cleanup_interval`](crate::SessionsBuilder::cleanup_interval) sets something else.
+    /// [`SessionsBuilder::cleanup_interval`](crate::SessionsBuilder::cleanup_interval) sets
+    /// something else.
     ///
     /// ```
     /// # test_example::sessions(async |sessions| {

@@ -45,8 +45,8 @@ impl Sessions {
     /// empty list stands for the sessions of everybody.
     ///
     /// One of the application's servers logs it with its next
-    /// [cleanup](crate::SessionsBuilder::cleanup_interval), within a minute by default, and reports each
-    /// session to its observers as ended by an [administrator](EndCause::Staff).
+    /// [cleanup](crate::SessionsBuilder::cleanup_interval), within a minute by default, and reports
+    /// each session to its observers as ended by an [administrator](EndCause::Staff).
     ///
     /// ```
     /// # use session_core::Subject;

@@ -117,8 +117,9 @@ pub(crate) fn count_abandoned(call: &'static str) {
 
 impl Sessions {
     /// Updates the gauges: whether the store is reachable, how full it is, and how many sessions it
-    /// has. This happens automatically every minute ([`cleanup_interval`](crate::SessionsBuilder::cleanup_interval)). A
-    /// handler for `/metrics` should also call it, before it renders them.
+    /// has. This happens automatically every minute
+    /// ([`cleanup_interval`](crate::SessionsBuilder::cleanup_interval)). A handler for `/metrics`
+    /// should also call it, before it renders them.
     ///
     /// | metric | labels | |
     /// |---|---|---|
