@@ -104,7 +104,7 @@ async fn describe(sessions: &Sessions, token: &mut Option<String>) -> Result<Str
     });
 
     match read.await {
-        Err(SessionError::Ended) => Ok("the token opens no session".to_owned()),
+        Err(SessionError::Ended) => Ok("no session for this token".to_owned()),
         described => described,
     }
 }

@@ -111,7 +111,7 @@ impl Tenants {
         // The name becomes part of a host and of user ids, so it must have no `.` or `/`.
         let is_legal = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
         if !(1..=63).contains(&name.len()) || !name.bytes().all(is_legal) {
-            return Err("a name has 1 to 63 lowercase letters, digits or hyphens".into());
+            return Err("a name must be 1 to 63 lowercase letters, digits or hyphens".into());
         }
 
         let url = self.parent.url("/").replace("://", &format!("://{name}."));
@@ -249,7 +249,9 @@ async fn main() -> Result<(), BoxError> {
     let secret = env::var("SECRET").unwrap_or(random.concat());
 
     let public = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
-    let (_, port) = public.rsplit_once(':').ok_or("LISTEN needs a port")?;
+    let (_, port) = public
+        .rsplit_once(':')
+        .ok_or("LISTEN must include a port")?;
 
     // `127.0.0.1`, the other examples' host, has no subdomains.
     let parent = env::var("SITE_URL").unwrap_or(format!("http://localhost:{port}"));

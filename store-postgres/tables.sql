@@ -20,7 +20,7 @@ BEGIN
         INSERT INTO "public"."session_meta" (version, sharding) VALUES (0, decode('0144863b03e9909b', 'hex'));
     END IF;
     IF (SELECT sharding FROM "public"."session_meta") <> decode('0144863b03e9909b', 'hex') THEN
-        RAISE EXCEPTION 'the servers that share these sessions use another sharding key or version' USING ERRCODE = 'object_not_in_prerequisite_state';
+        RAISE EXCEPTION 'sharding mismatch: other servers that share this store use a different sharding key or version' USING ERRCODE = 'object_not_in_prerequisite_state';
     END IF;
 
     -- The tables are new, or somebody has dropped a part of them.
@@ -34,7 +34,7 @@ BEGIN
         -- A session may hold the ticket of a sign-in that only its fence refuses.
         IF to_regclass('"public"."session_fences"') IS NULL AND to_regclass('"public"."session_records"') IS NOT NULL THEN
             IF EXISTS (SELECT due_at FROM "public"."session_records") THEN
-                RAISE EXCEPTION '"public"."session_fences" is missing, so sign-ins that were revoked could still be completed: sign everybody out with `TRUNCATE "public"."session_records"`, and migrate again' USING ERRCODE = 'object_not_in_prerequisite_state';
+                RAISE EXCEPTION 'the table "public"."session_fences" is missing, so revoked sign-ins could still complete: sign out all users with `TRUNCATE "public"."session_records"`, then migrate again' USING ERRCODE = 'object_not_in_prerequisite_state';
             END IF;
         END IF;
 

@@ -233,7 +233,9 @@ impl App {
                     was_empty = is_empty;
                 }
                 Ok(None) => return,
-                Err(error) => tracing::warn!(%error, "cannot count the drained store's sessions"),
+                Err(error) => {
+                    tracing::warn!(%error, "failed to count the drained store's sessions")
+                }
             }
 
             tokio::time::sleep(COUNT_EVERY).await;
@@ -274,7 +276,10 @@ fn sticky(config: &Config) -> Result<Option<Sticky>, String> {
     if !config.sticky {
         return Ok(None);
     }
-    let name = config.node.as_deref().ok_or("--sticky needs --node NAME")?;
+    let name = config
+        .node
+        .as_deref()
+        .ok_or("--sticky requires --node NAME")?;
     let sticky = Sticky::new(name).map_err(|error| format!("--sticky: {error}"))?;
     Ok(Some(sticky))
 }

@@ -22,7 +22,7 @@ pub struct Config {
     ///
     /// sqlite:             the file demo-sessions.db in the current directory
     /// sqlite:FILE         another file
-    /// memory:             memory; memory:?max=50 keeps at most 50 sessions
+    /// memory:             in memory; memory:?max=50 keeps at most 50 sessions
     /// redis://host        also rediss://host, redis-cluster://a,b,c
     ///                     and redis-sentinel://a,b,c/name
     /// postgres://host/db  also mysql://host/db
@@ -31,16 +31,16 @@ pub struct Config {
     ///
     /// Further options of cluster://, with their defaults:
     ///   node=NAME          the name of this node
-    ///   advertise=IP:PORT  its address for other nodes, behind address translation
+    ///   advertise=IP:PORT  the address that other nodes connect to, if behind NAT
     ///   certs=DIRECTORY    certificates (demo-certs/NAME, created on first use)
     ///   plaintext          no certificates; only for nodes on one machine
     ///   ack=local|one|all  other nodes that must have a write before it returns
     ///                      (one, and a brief wait for all)
     ///   timeout=TIME       the timeout of a call (1s)
-    ///   wait=TIME          the search for nodes before starting empty (5s)
-    ///   expect=NUMBER      the number of nodes that start empty together
-    ///   memory=SIZE        for sessions, as in 200MiB (half the container's limit)
-    ///   forget_after=TIME  the wait for a lost node (until it is forgotten)
+    ///   wait=TIME          how long to look for peers before starting empty (5s)
+    ///   expect=NUMBER      the quorum for starting an empty cluster
+    ///   memory=SIZE        the memory limit, such as 200MiB (half the container's)
+    ///   forget_after=TIME  how long to wait for a lost node (until it is forgotten)
     #[arg(
         long,
         value_name = "URL",
@@ -49,14 +49,14 @@ pub struct Config {
     )]
     pub store: String,
 
-    /// Starts even if the store cannot be opened, and keeps trying. Until then, requests that need
-    /// a session get a 503. A node of a cluster waits for the others in any case.
+    /// Starts even if the store is unavailable, and keeps retrying. Until it connects, requests
+    /// that need a session get a 503. A cluster node always waits for its peers.
     #[arg(long)]
     pub wait_for_store: bool,
 
-    /// Encrypts what the store keeps, also users' names, with this key: 64 hexadecimal digits, from
-    /// `openssl rand -hex 32`. It must be the same on all servers. To add or replace it while
-    /// others run, follow docs/rotate-keys.md.
+    /// Encrypts stored sessions, including user names, with this key: 64 hexadecimal digits, from
+    /// `openssl rand -hex 32`. It must be the same on all servers. To add or rotate it without
+    /// downtime, follow docs/rotate-keys.md.
     #[arg(long, value_name = "HEX")]
     pub encryption_key: Option<String>,
 
@@ -64,7 +64,7 @@ pub struct Config {
     #[arg(long, value_name = "HEX", requires = "encryption_key")]
     pub encryption_accept: Option<String>,
 
-    /// The handling of unencrypted sessions: the three steps of enabling encryption.
+    /// How to handle unencrypted sessions. The values are the three steps of enabling encryption.
     #[arg(
         long,
         value_name = "STEP",
@@ -73,26 +73,26 @@ pub struct Config {
     )]
     pub plaintext: Plaintext,
 
-    /// Leaves users' names readable in an encrypted store.
+    /// Leaves user names unencrypted in an encrypted store.
     #[arg(long, requires = "encryption_key")]
     pub visible_users: bool,
 
-    /// Adds a MAC to cookies, with the hash of this text as its key, so that forged ones never
-    /// reach the store. It must be the same on all servers.
+    /// Signs cookies with a MAC, keyed by the hash of this text, so that forged cookies never reach
+    /// the store. It must be the same on all servers.
     #[arg(long, value_name = "TEXT")]
     pub cookie_key: Option<String>,
 
-    /// Also accepts cookies of this key: the next --cookie-key, or the previous one.
+    /// Also accepts cookies signed with this key: the next --cookie-key, or the previous one.
     #[arg(long, value_name = "TEXT", requires = "cookie_key")]
     pub cookie_accept: Option<String>,
 
     /// Puts a cache in front of the store. A session that was ended on another server may still be
-    /// accepted for this time, which must be at least 30ms.
+    /// accepted for up to this long (at least 30ms).
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub cache: Option<Duration>,
 
-    /// The maximum age of a cached session, and so the longest time for which changes to its
-    /// entries on another server may be missed. Defaults to the value of --cache.
+    /// The maximum age of a cached session, which limits how long changes made on another server
+    /// can go unnoticed. Defaults to the value of --cache.
     #[arg(long, value_name = "TIME", requires = "cache", value_parser = duration)]
     pub cache_age: Option<Duration>,
 
@@ -113,8 +113,8 @@ pub struct Config {
     #[arg(long, value_name = "NAME")]
     pub node: Option<String>,
 
-    /// Sets a second cookie, node=NAME with the name of --node, by which a load balancer sends each
-    /// client back to the server that has its session.
+    /// Sets a second cookie, node=NAME (from --node), so that a load balancer can route each client
+    /// back to the server that has its session.
     #[arg(long)]
     pub sticky: bool,
 
@@ -126,16 +126,16 @@ pub struct Config {
     #[arg(long, value_name = "TIME", default_value = "12h", value_parser = lifetime)]
     pub absolute_timeout: Duration,
 
-    /// The age at which the secret of a signed-in session is replaced.
+    /// How often the secret of a signed-in session is rotated.
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = duration)]
     pub renew_every: Duration,
 
-    /// The maximum number of sessions per user. A further sign-in evicts the user's oldest session.
+    /// The maximum number of sessions per user. Another sign-in evicts the user's oldest session.
     #[arg(long, value_name = "NUMBER", default_value = "10")]
     pub max_sessions: NonZeroUsize,
 
-    /// The maximum age of a sign-in for checking out or signing out other devices. After that, the
-    /// user must confirm the password.
+    /// How recent a sign-in must be to check out or sign out other devices. After that, the user
+    /// must confirm their password.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = duration)]
     pub fresh_sign_in: Duration,
 
@@ -151,30 +151,30 @@ pub struct Config {
     #[arg(long, value_name = "FILE.pem")]
     pub token_key: Option<PathBuf>,
 
-    /// Also accepts tokens of this secret: the next --token-secret, or the previous one.
+    /// Also accepts tokens signed with this secret: the next --token-secret, or the previous one.
     #[arg(long, value_name = "HEX")]
     pub token_accept: Option<String>,
 
-    /// Also accepts access tokens of this private key, and serves its public key: the next
+    /// Also accepts access tokens signed with this private key, and serves its public key: the next
     /// --token-key, or the previous one.
     #[arg(long, value_name = "FILE.pem")]
     pub token_publish: Option<PathBuf>,
 
-    /// The `client_id` with which OAuth libraries refresh.
+    /// The `client_id` that OAuth clients send when they refresh a token.
     #[arg(long, value_name = "NAME", default_value = "app")]
     pub token_client: String,
 
-    /// The lifetime of an access token. Up to a fifth of it is cut off at random.
+    /// The lifetime of an access token. Random jitter shortens it by up to 20%.
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
     pub token_life: Duration,
 
-    /// The time during which a refresh token that is sent again is still accepted. Defaults to
-    /// 30s, and is at most a twentieth of --token-life.
+    /// The grace period in which a refresh token may be reused. Defaults to 30s, and is at most
+    /// 1/20 of --token-life.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub token_window: Option<Duration>,
 
-    /// Accepts a used refresh token again, at any time, until its successor has been used: the
-    /// response with the successor may have been lost.
+    /// Allows a refresh token to be reused at any time until its successor has been used, in case
+    /// the response with the successor was lost.
     #[arg(long)]
     pub forgive_lost_answers: bool,
 
@@ -184,9 +184,9 @@ pub struct Config {
     #[arg(long)]
     pub insecure_cookies: bool,
 
-    /// Binds each sign-in to its device (DBSC), so that copied cookies soon open nothing. Browsers
-    /// do this only over HTTPS, so put a proxy with a certificate in front. "My devices" shows
-    /// which devices are bound.
+    /// Binds each sign-in to its device (DBSC), so that copied cookies soon stop working. Browsers
+    /// only support this over HTTPS, so run the demo behind a TLS proxy. "My devices" shows which
+    /// devices are bound.
     #[arg(long, conflicts_with = "insecure_cookies")]
     pub bound_cookies: bool,
 
@@ -195,7 +195,7 @@ pub struct Config {
     #[arg(long, value_name = "PATH")]
     pub admin_socket: Option<PathBuf>,
 
-    /// Adds the endpoints under /api/lab, with which tests cause failures. Never use this flag on a
+    /// Enables the fault injection endpoints under /api/lab, for tests. Never use this flag on a
     /// public server.
     #[arg(long)]
     pub lab: bool,
@@ -209,7 +209,7 @@ pub struct Config {
 /// The handling of unencrypted sessions by a server that has an encryption key.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Plaintext {
-    /// Encrypts nothing yet, but reads encrypted sessions, too.
+    /// Writes plaintext, but can also read encrypted sessions.
     Write,
     /// Encrypts, and still reads unencrypted sessions.
     Read,
@@ -278,13 +278,13 @@ pub(crate) fn with_file(url: &str) -> &str {
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
     let found = text.to_socket_addrs().ok();
     let first = found.and_then(|mut addresses| addresses.next());
-    first.ok_or_else(|| "an address has a port, as in 127.0.0.1:3000".to_owned())
+    first.ok_or_else(|| "expected an address with a port, such as 127.0.0.1:3000".to_owned())
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     if text.contains('M') {
-        let warning = "M means months; write m for minutes";
+        let warning = "M means months; use m for minutes";
         // There is no log yet.
         let _ = writeln!(io::stderr(), "warning: {text}: {warning}");
     }
@@ -295,7 +295,7 @@ fn duration(text: &str) -> Result<Duration, String> {
 fn lifetime(text: &str) -> Result<Duration, String> {
     let time = duration(text)?;
     if time.is_zero() {
-        return Err("nobody could stay signed in".to_owned());
+        return Err("must be greater than zero".to_owned());
     }
     Ok(time)
 }

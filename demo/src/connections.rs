@@ -70,7 +70,7 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
             Err(error) => {
                 // The process is out of file descriptors, or the client has already gone. Neither
                 // is a reason to stop.
-                tracing::warn!(%error, "cannot accept a connection");
+                tracing::warn!(%error, "failed to accept a connection");
                 sleep(Duration::from_millis(50)).await;
                 continue;
             }
@@ -89,7 +89,9 @@ pub(crate) async fn serve(listener: TcpListener, app: Router, shutdown: impl Fut
     // New clients are refused while the requests in flight finish.
     drop(listener);
     if timeout(GRACE_PERIOD, graceful.shutdown()).await.is_err() {
-        tracing::warn!("stopping before all requests are finished: the grace period is over");
+        tracing::warn!(
+            "the shutdown grace period has expired: stopping with requests still in progress"
+        );
     }
 }
 

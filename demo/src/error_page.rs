@@ -32,7 +32,7 @@ pub(crate) async fn as_page(request: Request, next: Next) -> Response {
 
     let (mut parts, body) = response.into_parts();
     let Ok(bytes) = to_bytes(body, LONGEST).await else {
-        return Problem::new(Kind::Internal, "cannot show the error page").into_response();
+        return Problem::new(Kind::Internal, "failed to render the error page").into_response();
     };
     let Ok(shown) = serde_json::from_slice::<Shown>(&bytes) else {
         return Response::from_parts(parts, Body::from(bytes));

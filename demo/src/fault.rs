@@ -106,7 +106,7 @@ impl FaultStore {
         let _ = CALLS.try_with(|calls| calls.set(calls.get().saturating_add(1)));
 
         let failure =
-            |kind| StoreError::new(self.inner.facts().name, kind).because("a fault of the lab");
+            |kind| StoreError::new(self.inner.facts().name, kind).because("injected fault");
         match self.faults.now() {
             None => call.await,
             Some(Fault::Unavailable) => Err(failure(ErrorKind::Unavailable)),

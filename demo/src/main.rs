@@ -96,7 +96,7 @@ async fn run(command_line: CommandLine) -> Result<(), Box<dyn Error + Send + Syn
 async fn serve(config: Config) -> Result<(), Box<dyn Error + Send + Sync>> {
     let listener = TcpListener::bind(config.listen).await.map_err(|error| {
         format!(
-            "cannot listen on {}: {error}; `--listen` takes another address",
+            "cannot listen on {}: {error}; choose another address with `--listen`",
             config.listen
         )
     })?;

@@ -198,13 +198,15 @@ impl Listener {
     fn text(&self, event: &Event) -> Option<&'static str> {
         if event.session == Some(self.permit.id) {
             return match event.kind {
-                EventKind::Renewed => Some("It was given a new secret; its id stays"),
+                EventKind::Renewed => Some("Its secret was rotated; its id is unchanged"),
                 EventKind::Confirmed => Some("The password was confirmed"),
                 EventKind::SupersededToken => Some("An old cookie was presented and refused"),
                 EventKind::ReuseSuspected => {
                     Some("An old secret was presented: the cookie may have been stolen")
                 }
-                EventKind::Unproven => Some("A copy of the cookie was refused: it lacks the key"),
+                EventKind::Unproven => {
+                    Some("A copied cookie was refused: the device key is missing")
+                }
                 EventKind::WriteRefused => Some("A late write was refused"),
                 _ => None,
             };

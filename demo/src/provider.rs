@@ -21,7 +21,7 @@ pub(crate) struct Provider {
 
 impl Provider {
     pub(crate) fn new() -> Result<Self, Box<dyn Error + Send + Sync>> {
-        let key = Ed25519KeyPair::generate().map_err(|_| "there is no random key")?;
+        let key = Ed25519KeyPair::generate().map_err(|_| "failed to generate a signing key")?;
         let x = URL_SAFE_NO_PAD.encode(key.public_key().as_ref());
         let keys = json!({ "keys": [{ "kty": "OKP", "crv": "Ed25519", "x": x }] });
         let known = IdentityProvider::new(ISSUER, CLIENT, &keys.to_string())?;

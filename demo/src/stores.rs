@@ -100,7 +100,7 @@ pub(crate) async fn open_all(config: &Config) -> Result<Opened, String> {
     };
     if opened.node.is_some() && other.node.is_some() {
         return Err(
-            "cannot move between two clusters: this program can be a node of only one".to_owned(),
+            "cannot migrate between two clusters: this process can only join one".to_owned(),
         );
     }
 

@@ -10,7 +10,7 @@ use super::db::Db;
 use super::mail::{Mail, Mailer};
 use super::passwords::Policy;
 
-pub const NOT_YOU: &str = "If you did not ask for this, ignore this mail.";
+pub const NOT_YOU: &str = "If you did not request this, ignore this email.";
 
 pub type Routes = axum::Router<Arc<App>>;
 pub type Shared = State<Arc<App>>;
@@ -31,7 +31,7 @@ impl App {
         (self.mailer)(Mail {
             to: to.to_owned(),
             subject,
-            text: format!("{text}\n\nThis mail is from {}", self.site.url("/")),
+            text: format!("{text}\n\nThis email is from {}", self.site.url("/")),
         });
     }
 

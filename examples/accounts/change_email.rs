@@ -148,7 +148,7 @@ async fn finish(session: InPerson, app: Shared, token: Path<String>) -> Reply {
     app.notify(&user.email, "Your address was changed", &notice);
 
     session.sign_out_others().await?;
-    succeed(&session, "Your address is changed.", "/").await
+    succeed(&session, "Your address has been changed.", "/").await
 }
 
 /// Whoever has the link may be an intruder who has been signed out since.
@@ -169,7 +169,7 @@ async fn check_own_link(
 fn form(user: &User, email: &str) -> Page {
     let body = html! {
         p { "We send a link to your current address, and then one to the new address." }
-        p { "If you can no longer read mail at the current one, contact us." }
+        p { "If you no longer have access to the current one, contact us." }
         form method="post" {
             (pages::username_field(user))
             (pages::current_password_field())

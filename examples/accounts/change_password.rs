@@ -63,7 +63,7 @@ async fn change(
     };
 
     session.change_password(save).await?;
-    succeed(&session, "Your password is changed.", "/").await
+    succeed(&session, "Your password has been changed.", "/").await
 }
 
 fn form(user: &User) -> Page {

@@ -66,7 +66,7 @@ async fn delete(
 
 /// A page of its own, because a flash message would begin a new session, with a new cookie.
 async fn goodbye() -> Markup {
-    pages::layout(&html! {}, Page("Your account is deleted", html! {}))
+    pages::layout(&html! {}, Page("Your account has been deleted", html! {}))
 }
 
 fn form(user: &User) -> Page {

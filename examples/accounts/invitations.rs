@@ -61,8 +61,8 @@ async fn invite(
         };
 
         let text = format!(
-            "{} invites you to their team. The invitation lasts a week.\n\n{steps}\n\n\
-             If you do not want to join, ignore this mail.",
+            "{} has invited you to their team. The invitation is valid for a \
+             week.\n\n{steps}\n\nIf you do not want to join, ignore this email.",
             host.email
         );
         app.mail(&email, "You are invited", &text);
@@ -148,7 +148,7 @@ async fn page(session: Session, Current(user): Current<User>, app: Shared) -> Re
             (post_button(&format!("/team/{id}/accept"), &format!("Join {host}")))
         }
         @if received.is_empty() {
-            p { "No invitation is waiting for " (user.email) "." }
+            p { "There are no invitations for " (user.email) "." }
             a href="/sign-in?return_to=/team&again=true" { "Sign in with another address" }
         }
 

@@ -17,7 +17,7 @@ use super::pages::{self, Page, Reply, address_form, refuse, show, succeed, too_m
 const LIFETIME: Duration = Duration::from_secs(10 * 60);
 pub const MAGIC: LinkPurpose<User> = LinkPurpose::new("magic", LIFETIME, |user| &user.email);
 const MAILS: Limit = Limit::mails("magic");
-const TITLE: &str = "Sign in by mail";
+const TITLE: &str = "Sign in by email";
 
 pub fn routes() -> Routes {
     Routes::new()

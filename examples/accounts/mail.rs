@@ -79,10 +79,10 @@ pub fn by_smtp(url: &str, from: Mailbox) -> Result<Mailer, BoxError> {
 fn parse_smtp_url(url: &str) -> Result<Url, BoxError> {
     let (_, rest) = url
         .split_once("://")
-        .ok_or("begin it with smtps:// or smtp://")?;
+        .ok_or("the URL must start with smtps:// or smtp://")?;
     let (credentials, _) = rest.rsplit_once('@').unwrap_or_default();
     if credentials.contains(['/', '?', '#']) {
-        return Err("in the user and the password, write / as %2F, ? as %3F and # as %23".into());
+        return Err("in the user name and password, encode / as %2F, ? as %3F and # as %23".into());
     }
 
     let server = Url::parse(url)?;
@@ -100,7 +100,7 @@ fn parse_smtp_url(url: &str) -> Result<Url, BoxError> {
     let requires_tls = server.scheme() == "smtps" || server.query() == Some("tls=required");
     let is_loopback = matches!(server.host_str(), Some("localhost" | "127.0.0.1"));
     if server.password().is_some() && !requires_tls && !is_loopback {
-        return Err(format!("a password needs TLS: {advice}").into());
+        return Err(format!("a password requires TLS: {advice}").into());
     }
     Ok(server)
 }

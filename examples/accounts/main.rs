@@ -47,7 +47,9 @@ async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
 
     let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
-    let (_, port) = address.rsplit_once(':').ok_or("LISTEN needs a port")?;
+    let (_, port) = address
+        .rsplit_once(':')
+        .ok_or("LISTEN must include a port")?;
     let site = match env::var_os("SITE_URL") {
         None if cfg!(debug_assertions) => Site::new(&format!("http://127.0.0.1:{port}"))?,
         _ => Site::from_env()?,
@@ -97,14 +99,20 @@ async fn open_databases() -> Result<(SessionsBuilder, Db), BoxError> {
         (Ok(url), Ok(Ok(connections @ 1..))) => Db::postgres(&url, connections).await?,
         (Ok(url), Err(_)) => Db::postgres(&url, 10).await?,
         (Err(_), Err(_)) => Db::sqlite("accounts.db").await?,
-        _ => return Err("ACCOUNTS_DATABASE_CONNECTIONS needs PostgreSQL and a number > 0".into()),
+        _ => {
+            return Err(
+                "ACCOUNTS_DATABASE_CONNECTIONS requires PostgreSQL and a number > 0".into(),
+            );
+        }
     };
     Ok((sessions, db))
 }
 
 fn mailer(site: &Site) -> Result<mail::Mailer, BoxError> {
     let from = match env::var("MAIL_FROM") {
-        Ok(from) => from.parse().or(Err("MAIL_FROM is not an address"))?,
+        Ok(from) => from
+            .parse()
+            .or(Err("MAIL_FROM is not a valid email address"))?,
         Err(_) => mail::default_sender(site).or(Err("set MAIL_FROM: see docs/accounts.md"))?,
     };
 

@@ -10,7 +10,7 @@ use super::db::User;
 use super::guards::SUBMIT_ONCE;
 use super::passwords::MIN_LENGTH;
 
-pub const BAD_ADDRESS: &str = "Check your spelling: we cannot use this email address.";
+pub const BAD_ADDRESS: &str = "This email address is not valid. Check the spelling.";
 
 pub type Reply = Result<Response, Error>;
 
@@ -38,7 +38,7 @@ pub async fn succeed(session: &SessionHandle, message: &str, next: &str) -> Repl
 
 /// Repeats the address, so that the user can see a typo. Send the mail even if this fails.
 pub async fn mail_sent(session: &SessionHandle, email: &str, query: &SignInQuery) -> Reply {
-    let message = format!("We have sent a mail to {email}. Open it to continue.");
+    let message = format!("We have sent an email to {email}. Open it to continue.");
     succeed(session, &message, &format!("/sign-in{query}")).await
 }
 
@@ -61,14 +61,14 @@ pub fn error(error: &ErrorPage<'_>) -> String {
         // This function does not see the request, so a script passes `return_to` on.
         let body = html! {
             p { "It has expired, or was already used." }
-            p { "If you clicked twice, the first click has saved what you entered." }
+            p { "If you clicked twice, the first click saved what you entered." }
             p { a #sign-in href="/sign-in" { "Sign in, or ask for a new link" } }
             script { "document.getElementById('sign-in').search = location.search" }
         };
         Page(error.title(), body)
     } else if error.problem().status() == StatusCode::CONFLICT {
-        let text = "If you clicked twice, one click counted. Check your account and your mail.";
-        Page("Another request came first", html! { p { (text) } })
+        let text = "If you clicked twice, one click went through. Check your account and inbox.";
+        Page("Conflicting requests", html! { p { (text) } })
     } else {
         let link = html! { @if let Some(page) = error.sign_in() { a href=(page) { "Sign in" } } };
         Page(error.title(), html! { p { (error.text()) } (link) })
@@ -124,7 +124,7 @@ pub fn new_password_fields() -> Markup {
     let label = format!("New password (at least {MIN_LENGTH} characters)");
     html! {
         (password_field(&label, "password", "new-password"))
-        (password_field("New password again", "again", "new-password"))
+        (password_field("Repeat the new password", "again", "new-password"))
     }
 }
 

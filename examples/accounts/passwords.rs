@@ -46,7 +46,7 @@ impl Policy {
             return Err("Do not use your address as a password.".into());
         }
         if new.password != new.again {
-            return Err("The two passwords differ.".into());
+            return Err("The passwords do not match.".into());
         }
         Ok(())
     }

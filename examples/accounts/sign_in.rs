@@ -104,7 +104,7 @@ fn form(login: &Login, query: &SignInQuery) -> Page {
         p.links {
             a href={ "/sign-up" (query) } { "Sign up" }
             a href={ "/forgot" (query) } { "Forgot your password?" }
-            a href={ "/magic" (query) } { "Sign in by mail" }
+            a href={ "/magic" (query) } { "Sign in by email" }
         }
     };
     Page("Sign in", body)

@@ -22,7 +22,7 @@ async fn change(session: Recent, user: Me, db: Data, Form(form): Form<Password>)
     let change = db.set_password(&user, form.password);
     session.change_password(change).await?;
 
-    session.flash("Your password is changed.").await?;
+    session.flash("Your password has been changed.").await?;
     go("/")
 }
 

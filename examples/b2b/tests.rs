@@ -294,7 +294,7 @@ async fn a_new_password_signs_out_the_other_devices_only() {
 
     let new = [("name", "alice"), ("password", "looking glass")];
     laptop.post("/password", &new).await;
-    assert!(shows(&laptop, "/", "Your password is changed").await);
+    assert!(shows(&laptop, "/", "Your password has been changed").await);
     assert_eq!(who(&phone).await, "nobody");
     phone.post("/sign-in", &new).await;
     assert_eq!(who(&phone).await, "alice");

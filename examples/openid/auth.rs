@@ -108,7 +108,9 @@ pub async fn finish(
     let tokens = provider.exchange(code, verifier).await;
     let tokens = tokens.map_err(Failure::Provider)?;
     let Some(id_token) = tokens.id_token() else {
-        return Err(Failure::Provider("it sent no ID token".into()));
+        return Err(Failure::Provider(
+            "the identity provider sent no ID token".into(),
+        ));
     };
     let claims = provider.verify(id_token, &attempt.nonce).await;
     let claims = claims.map_err(Failure::Provider)?;
@@ -190,7 +192,10 @@ impl IntoResponse for Failure {
         let (status, text) = match self {
             Self::AlreadySignedIn(home) => return home.into_response(),
             Self::Other(error) => return error.into_response(),
-            Self::Expired => (StatusCode::FORBIDDEN, "This sign-in is used or expired."),
+            Self::Expired => (
+                StatusCode::FORBIDDEN,
+                "This sign-in has expired or was already used.",
+            ),
             Self::Denied => (StatusCode::FORBIDDEN, "The sign-in was declined."),
             Self::Provider(error) => {
                 tracing::error!(error, "a call to the identity provider failed");

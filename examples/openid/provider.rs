@@ -57,7 +57,9 @@ pub struct Provider {
 impl Provider {
     /// In development, the site has the port of `address`, on which the server listens.
     pub async fn from_env(address: &str) -> Result<Self, BoxError> {
-        let (_, port) = address.rsplit_once(':').ok_or("LISTEN needs a port")?;
+        let (_, port) = address
+            .rsplit_once(':')
+            .ok_or("LISTEN must include a port")?;
         let site = match env::var_os("SITE_URL") {
             None if cfg!(debug_assertions) => Site::new(&format!("http://127.0.0.1:{port}"))?,
             _ => Site::from_env()?,

@@ -35,7 +35,8 @@ impl App {
         let origin = Url::parse(&site.url("/"))?;
         let (Some(domain), "/") = (origin.domain(), origin.path()) else {
             return Err(
-                "SITE_URL needs a domain or localhost, not an IP address, and no path".into(),
+                "SITE_URL must be a domain or localhost, not an IP address, and have no path"
+                    .into(),
             );
         };
 

@@ -46,7 +46,7 @@ pub async fn identify(
         .identify_discoverable_authentication(&answer.credential)
         .map_err(Failure::wrong_passkey)?;
     let Some(user) = app.db.user(id).await? else {
-        return Err(Failure::wrong_passkey("its user is unknown"));
+        return Err(Failure::wrong_passkey("unknown user"));
     };
 
     check(session, app, &user, state, &answer.credential).await?;
@@ -88,13 +88,15 @@ async fn check(
     // Two steps of WebAuthn, section 7.2, that webauthn-rs leaves out.
     let handle = credential.get_user_unique_id();
     if handle.is_some_and(|handle| handle != user.id.as_bytes()) {
-        return Err(Failure::wrong_passkey("it names another user"));
+        return Err(Failure::wrong_passkey(
+            "the passkey belongs to another user",
+        ));
     }
     let client: CollectedClientData = serde_json::from_slice(&credential.response.client_data_json)
         .map_err(Failure::wrong_passkey)?;
     if client.cross_origin == Some(true) {
         return Err(Failure::wrong_passkey(
-            "it was used in another site's frame",
+            "the passkey was used in a cross-origin frame",
         ));
     }
 

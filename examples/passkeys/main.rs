@@ -41,7 +41,9 @@ async fn main() -> Result<(), BoxError> {
     tracing_subscriber::fmt::init();
 
     let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
-    let (_, port) = address.rsplit_once(':').ok_or("LISTEN needs a port")?;
+    let (_, port) = address
+        .rsplit_once(':')
+        .ok_or("LISTEN must include a port")?;
 
     // The library's default is `127.0.0.1`, but WebAuthn refuses IP addresses.
     let site = match env::var_os("SITE_URL") {

@@ -118,13 +118,13 @@ async fn add(
 
     if !db::add_passkey(&app.db.0, &user, &name, &passkey).await? {
         return Err(Failure::wrong_passkey(
-            "it is taken, or the account has changed",
+            "the passkey is already registered, or the account has changed",
         ));
     }
 
     // If you have the user's address, tell them by mail here.
     session
-        .flash_as(FlashLevel::Success, "The passkey is added.")
+        .flash_as(FlashLevel::Success, "The passkey has been added.")
         .await?;
     Ok(Json("/passkeys".into()))
 }
@@ -139,7 +139,7 @@ async fn remove(
 
     let passkeys = app.db.passkeys(&user).await?;
     if !passkeys.iter().any(|saved| saved.id == id) {
-        let text = "This passkey is already removed. Reload the page.";
+        let text = "This passkey was already removed. Reload the page.";
         return Err(Failure::Refused(StatusCode::NOT_FOUND, text));
     }
     if passkeys.len() == 1 {
@@ -160,7 +160,7 @@ async fn remove(
         changed => changed?,
     }
 
-    let message = "The passkey is removed, and your other devices are signed out.";
+    let message = "The passkey was removed, and your other devices were signed out.";
     session.flash_as(FlashLevel::Success, message).await?;
     Ok(Json("/passkeys".into()))
 }

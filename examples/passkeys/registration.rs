@@ -65,7 +65,9 @@ pub fn verify(
         .map_err(Failure::wrong_passkey)?;
 
     if !(1..=MAX_CREDENTIAL_ID).contains(&passkey.cred_id().len()) {
-        return Err(Failure::wrong_passkey("its id is empty or too long"));
+        return Err(Failure::wrong_passkey(
+            "the credential id is empty or too long",
+        ));
     }
     Ok(passkey)
 }

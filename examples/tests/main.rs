@@ -114,7 +114,7 @@ async fn the_lifecycle_prints_each_step() {
         updated:    a visitor, score 2, 20160 minutes left\n\
         signed in:  lifecycle-user, score 2, 30 minutes left\n\
         shortened:  lifecycle-user, score 2, 5 minutes left\n\
-        signed out: the token opens no session\n";
+        signed out: no session for this token\n";
     assert_eq!(String::from_utf8(printed).unwrap(), expected);
 }
 

@@ -110,7 +110,7 @@ pub(crate) enum Failure {
     #[error("{0}")]
     Store(String),
     /// The client has stopped reading.
-    #[error("nobody reads the reply")]
+    #[error("the client disconnected")]
     Unread,
 }
 
@@ -133,7 +133,7 @@ impl From<StoreError> for Failure {
 impl From<SessionError> for Failure {
     fn from(error: SessionError) -> Self {
         match error {
-            SessionError::Name(error) => Self::Refused(format!("the user's name: {error}")),
+            SessionError::Name(error) => Self::Refused(format!("invalid user name: {error}")),
             SessionError::Store(error) => Self::from(&*error),
             error => Self::Store(error_chain(&error)),
         }

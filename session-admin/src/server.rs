@@ -49,12 +49,12 @@ const BUFFERED_REPLIES: usize = 64;
 /// # }
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "nothing is served until `listen`"]
+#[must_use = "the server does nothing until `listen` is called"]
 pub struct AdminServer(Admin);
 
 /// The guard of a listening socket: requests are served until it is dropped.
 #[derive(Debug)]
-#[must_use = "nothing is served once this is dropped"]
+#[must_use = "the server stops when this is dropped"]
 pub struct Listening {
     path: PathBuf,
     task: JoinHandle<()>,
@@ -93,7 +93,7 @@ impl AdminServer {
         if UnixStream::connect(&path).await.is_ok() {
             return Err(io::Error::new(
                 io::ErrorKind::AddrInUse,
-                format!("another process listens at {}", path.display()),
+                format!("another process is already listening at {}", path.display()),
             ));
         }
 
@@ -132,7 +132,7 @@ async fn accept(listener: UnixListener, admin: Admin) {
 /// closed to others. It also replaces the socket of a process that was killed.
 fn bind_private(path: &Path) -> io::Result<UnixListener> {
     if fs::symlink_metadata(path).is_ok_and(|file| !file.file_type().is_socket()) {
-        let why = "there is a file that is not a socket";
+        let why = "the path exists and is not a socket";
         return Err(io::Error::new(io::ErrorKind::AlreadyExists, why));
     }
 
@@ -186,7 +186,10 @@ async fn serve(admin: &Admin, lists: &Semaphore, stream: UnixStream) -> io::Resu
 
     let execute = async move {
         if is_busy {
-            let why = format!("{MAX_LISTS} other lists are still being read, perhaps in pagers");
+            let why = format!(
+                "too many concurrent listings (the limit is {MAX_LISTS}): close any that are open \
+                 in a pager, and try again"
+            );
             let _ = to.send(Reply::Failed(Failure::Store(why))).await;
         } else {
             admin.handle(request, &to).await;

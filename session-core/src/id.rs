@@ -246,7 +246,7 @@ impl fmt::Debug for SessionId {
 
 /// A text that is not 32 lowercase hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a session id is 32 lowercase hexadecimal digits")]
+#[error("invalid session id: expected 32 lowercase hexadecimal digits")]
 pub struct InvalidSessionId;
 
 impl FromStr for SessionId {

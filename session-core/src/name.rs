@@ -20,13 +20,13 @@ pub enum InvalidName {
     #[error("a name must not be empty")]
     Empty,
     /// The text is longer than [`MAX_NAME_BYTES`].
-    #[error("a name of {0} bytes is longer than the {MAX_NAME_BYTES} allowed")]
+    #[error("the name is too long: {0} bytes, but the limit is {MAX_NAME_BYTES}")]
     TooLong(usize),
     /// The text contains a NUL character.
     #[error("a name must not contain NUL")]
     Nul,
     /// The text cannot be the name of a user ([`Subject`]), for one of the reasons above.
-    #[error("the name of a user must have 1 to {MAX_NAME_BYTES} bytes, and no NUL")]
+    #[error("a user name must be 1 to {MAX_NAME_BYTES} bytes long and must not contain NUL")]
     User,
 }
 

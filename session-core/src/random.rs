@@ -14,7 +14,7 @@ pub(crate) fn bytes<const N: usize>() -> [u8; N] {
         clippy::expect_used,
         reason = "a process without randomness must not continue"
     )]
-    getrandom::fill(&mut bytes).expect("the operating system's random generator works");
+    getrandom::fill(&mut bytes).expect("the operating system's random number generator failed");
     bytes
 }
 

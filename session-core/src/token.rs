@@ -212,8 +212,8 @@ impl TokenFormat {
 
         if format.keys.is_empty() && !cfg!(debug_assertions) {
             tracing::warn!(
-                "the cookie key is `plain`, so forged cookies reach the store: make a key with \
-                 `openssl rand -hex 32`"
+                "the cookie key is `plain`, so forged cookies are not rejected before they reach \
+                 the store: generate a key with `openssl rand -hex 32`"
             );
         }
         Ok(format)
@@ -311,13 +311,18 @@ impl fmt::Debug for TokenFormat {
 #[non_exhaustive]
 pub enum InvalidCookieKey {
     /// This environment variable is not set.
-    #[error("set {0} to the cookie key: make one for all servers with `openssl rand -hex 32`")]
+    #[error(
+        "set {0} to the cookie key: generate one with `openssl rand -hex 32`, and use it on all \
+         servers"
+    )]
     Unset(String),
     /// A key is not 64 hexadecimal digits.
-    #[error("a cookie key has 64 hexadecimal digits: make one with `openssl rand -hex 32`")]
+    #[error(
+        "the cookie key must be 64 hexadecimal digits: generate one with `openssl rand -hex 32`"
+    )]
     Malformed,
     /// A key is too repetitive to be random.
-    #[error("the cookie key can be guessed: make one with `openssl rand -hex 32`")]
+    #[error("the cookie key is too weak: generate one with `openssl rand -hex 32`")]
     Weak,
 }
 

@@ -67,7 +67,7 @@ async fn a_sign_out_that_is_given_up_is_reported() {
     store.fail_all(&Verb::ALL, Fault::Refused);
     fail_to_sign_out(&sessions).await;
     sleep(HOUR).await;
-    assert!(Log::take().contains("has not recovered in time"));
+    assert!(Log::take().contains("did not recover in time"));
 
     let adoption = Adoption::new(HOUR, async |_| Err("down".into()));
     let legacy = Presented::nothing().with_adoptable(&adoption, [b"old".as_slice()]);
@@ -75,7 +75,7 @@ async fn a_sign_out_that_is_given_up_is_reported() {
     assert!(Log::take().contains("only a legacy cookie"));
 
     fail_to_sign_out(&builder().background_writes(false).build()).await;
-    assert!(Log::take().contains("background writes are off"));
+    assert!(Log::take().contains("background writes are disabled"));
 
     fail_to_sign_out(&sessions).await;
     drop(sessions);
@@ -95,7 +95,7 @@ async fn forged_sign_outs_fill_neither_the_memory_nor_the_log() {
     for _ in 0..10_200 {
         fail_to_sign_out(&sessions).await;
     }
-    assert_eq!(Log::take().matches("too many are waiting").count(), 100);
+    assert_eq!(Log::take().matches("retry queue is full").count(), 100);
 
     store.heal();
     store.calls();
@@ -204,7 +204,7 @@ async fn a_write_that_is_too_large_for_the_store_is_reported() {
     for _ in 0..2 {
         session.save().await.unwrap_err();
     }
-    Log::assert_one_line("more than the limit of 1024");
+    Log::assert_one_line("exceeds the limit of 1024");
 }
 
 #[tokio::test]
@@ -223,7 +223,7 @@ async fn entries_that_a_sign_in_drops_are_reported() {
             }
 
             assert_eq!(session.is_empty().await.unwrap(), are_dropped);
-            assert_eq!(Log::take().contains("were dropped"), are_dropped);
+            assert_eq!(Log::take().contains("dropped entries"), are_dropped);
         }
     }
 }
@@ -257,6 +257,6 @@ async fn entries_that_a_sign_out_cannot_keep_are_reported() {
 
         let all = session_core::Keep::All;
         session.sign_out_keeping(all).await.unwrap();
-        assert_eq!(Log::take().contains("were dropped"), is_dropped);
+        assert_eq!(Log::take().contains("dropped entries"), is_dropped);
     }
 }

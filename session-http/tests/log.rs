@@ -232,7 +232,7 @@ async fn links_are_logged_with_their_user_and_purpose_and_without_their_token() 
     for message in [
         "issued",
         "spent",
-        "refused: `Users::load` does not find its user",
+        "refused: `Users::load` did not find the user",
     ] {
         let line = format!("sessions: link {message} user=\"alice\" purpose=\"reset\"");
         assert!(log.contains(&line), "{line}: {log}");

@@ -97,7 +97,7 @@ impl Claims {
             _ => {
                 let detail = "`claims_from` must return a JSON object, without registered claims \
                               such as `sub` or `exp`";
-                tracing::error!("no token is issued: {detail}");
+                tracing::error!("cannot issue a token: {detail}");
                 Err(SessionError::Usage { detail })
             }
         }
@@ -147,7 +147,7 @@ fn claim(name: &str, text: &str) -> Result<Box<RawValue>, TokenError> {
     let refused = |_| {
         tracing::error!(
             claim = name,
-            "no token is issued: decoders refuse this entry"
+            "cannot issue a token: the claim contains JSON that decoders reject"
         );
         TokenError::Claim(name.to_owned())
     };

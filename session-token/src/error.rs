@@ -8,20 +8,26 @@ use session_core::{SessionError, StoreError};
 pub enum TokenError {
     /// The refresh token is forged or was used before, or its session has ended. The client is not
     /// told which.
-    #[error("the refresh token is not valid")]
+    #[error("invalid refresh token")]
     InvalidGrant,
     /// The request presented an access token, which gets no new tokens: a stolen one could live on
     /// for as long as its session.
-    #[error("an access token gets no new tokens: the client has to present its refresh token")]
+    #[error(
+        "an access token cannot be exchanged for new tokens: the client must present its refresh \
+         token"
+    )]
     ByAccessToken,
     /// The entries that were chosen as claims make the access token longer than servers accept.
-    #[error("an access token of {0} bytes is over the {max} allowed", max = crate::jws::MAX_BYTES)]
+    #[error(
+        "the access token is too large: {0} bytes, but the limit is {max}",
+        max = crate::jws::MAX_BYTES
+    )]
     TooLong(usize),
     /// The entry that was chosen as a claim holds JSON that decoders refuse, such as `1e999`.
-    #[error("the entry {0:?} cannot be a claim: decoders refuse it")]
+    #[error("the entry {0:?} cannot be used as a claim: it contains JSON that decoders reject")]
     Claim(String),
     /// The signing key failed.
-    #[error("the signing key failed")]
+    #[error("failed to sign the token")]
     Signing,
     /// The session, or its store, failed.
     #[error(transparent)]
@@ -39,22 +45,25 @@ impl From<StoreError> for TokenError {
 #[non_exhaustive]
 pub enum InvalidToken {
     /// The text is not a compact JWS (RFC 7515), or is longer than 8 KiB.
-    #[error("this is not a token")]
+    #[error("malformed token")]
     Malformed,
     /// The token's header names another type or algorithm, an unknown key, or an extension.
-    #[error("the token's header names another type or algorithm, an unknown key, or an extension")]
+    #[error(
+        "the token header has an unexpected type or algorithm, an unknown key, or an unsupported \
+         extension"
+    )]
     Header,
     /// The signature was not made with the key.
-    #[error("the token's signature is wrong")]
+    #[error("invalid token signature")]
     Signature,
     /// A claim is missing, is not allowed in this kind of token, or has the wrong type.
-    #[error("a claim of the token is missing, not allowed, or of the wrong type")]
+    #[error("a token claim is missing, not allowed, or of the wrong type")]
     Claims,
     /// Another issuer made the token.
-    #[error("another issuer made the token")]
+    #[error("invalid token issuer")]
     Issuer,
     /// The token is meant for another audience.
-    #[error("the token is meant for another audience")]
+    #[error("invalid token audience")]
     Audience,
     /// The token has expired.
     #[error("the token has expired")]
@@ -63,7 +72,7 @@ pub enum InvalidToken {
     #[error("the token is not valid yet")]
     NotYet,
     /// The token is a refresh token.
-    #[error("this is a refresh token")]
+    #[error("expected an access token, but got a refresh token")]
     Refresh,
 }
 
@@ -86,28 +95,29 @@ impl InvalidToken {
 pub enum InvalidKey {
     /// The text does not have the expected form.
     #[error(
-        "this is not a secret: a secret has 64 hexadecimal digits, as `openssl rand -hex 32` prints them"
+        "invalid token secret: expected 64 hexadecimal digits. Generate one with `openssl rand \
+         -hex 32`"
     )]
     Secret,
     /// The secret can be guessed.
-    #[error("the secret can be guessed: create one with `openssl rand -hex 32`")]
+    #[error("the token secret is too weak: generate one with `openssl rand -hex 32`")]
     Weak,
     /// The text is not a private key in PEM, or the key is encrypted or of an unsupported kind.
     #[error(
-        "this is not a private key that can sign tokens: EC (P-256), Ed25519 or RSA (2048 bits or \
-         more), in PEM and not encrypted. `openssl pkey -in FILE` decrypts one, or converts it \
-         from DER. Instead of an OpenSSH key or a JWK, make one with `openssl genpkey -algorithm \
-         EC -pkeyopt ec_paramgen_curve:P-256`"
+        "invalid signing key: expected an unencrypted EC (P-256), Ed25519 or RSA (2048 bits or \
+         more) private key in PEM format. Use `openssl pkey -in FILE` to decrypt a key or convert \
+         it from DER. OpenSSH keys and JWKs are not supported: generate a key with `openssl \
+         genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256`"
     )]
     Pem,
     /// The text is not a JSON Web Key, or not a set of them (RFC 7517).
-    #[error("this is not a JSON Web Key, or not a set of them")]
+    #[error("invalid JSON Web Key or key set")]
     Jwk,
     /// The key does not match its algorithm, is too short, or is not a point on its curve.
-    #[error("the key does not fit its algorithm, or is too short")]
+    #[error("the key does not match its algorithm, or is too short")]
     Unfit,
     /// The key is not meant to check signatures.
-    #[error("the key is not meant to check signatures")]
+    #[error("the key is not intended for signature verification")]
     Use,
     /// Two keys of a set have the same `kid` and algorithm.
     #[error("two keys have the same `kid` and algorithm")]
@@ -129,26 +139,28 @@ impl std::fmt::Debug for InvalidKey {
 #[non_exhaustive]
 pub enum InvalidTokens {
     /// The name belongs to a claim that this crate sets, or has a special meaning for a verifier.
-    #[error("the entry {0:?} cannot be a claim: the name is taken")]
+    #[error("the entry {0:?} cannot be used as a claim: the name is reserved")]
     Claim(String),
     /// The issuer, the audience or the client is an empty text.
-    #[error("the issuer, the audience and the client must not be empty")]
+    #[error("the issuer, audience and client must not be empty")]
     Empty,
     /// An access token would live for less than a second.
-    #[error("an access token must live for a second or longer")]
+    #[error("the access token lifetime must be at least one second")]
     Life,
     /// The window in which a refresh token can be repeated is longer than a twentieth of an access
     /// token's lifetime.
     #[error(
-        "the window for repeats must be at most a twentieth of an access token's lifetime: \
-         lengthen `lifetime`, or call `allow_lost_responses` instead"
+        "the refresh token reuse window must be at most 1/20 of the access token lifetime: \
+         increase `lifetime`, or call `allow_lost_responses` instead"
     )]
     Window,
     /// Two public keys have the same `kid`.
-    #[error("the same key was given twice")]
+    #[error("the same key was added twice")]
     Duplicate,
     /// Claims are to be taken from a type that is not that of the sessions' users.
-    #[error("`claims_from` needs sessions whose `Users` load the type that it takes")]
+    #[error(
+        "the argument type of `claims_from` must be the user type that the sessions' `Users` loads"
+    )]
     Users,
 }
 

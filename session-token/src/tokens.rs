@@ -451,7 +451,7 @@ fn log_longest_claim(claims: &NewClaims<'_>, error: &TokenError) {
             claim,
             bytes,
             %error,
-            "no token is issued: this entry is too long for a claim"
+            "cannot issue a token: this entry is too large for a claim"
         );
     }
 }

@@ -10,7 +10,7 @@ pub(crate) const SEND_A_FORM: &str = "send a form (application/x-www-form-urlenc
 pub(crate) fn of_json() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        tracing::warn!("a request to refresh or revoke a token was refused: {SEND_A_FORM}");
+        tracing::warn!("rejected a token refresh or revocation request: {SEND_A_FORM}");
     });
 }
 
@@ -19,8 +19,8 @@ pub(crate) fn of_another_client(expected: &str) {
     ONCE.call_once(|| {
         tracing::warn!(
             expected,
-            "a refresh was refused because of its `client_id`. If that is your app's, name it with \
-             `TokensBuilder::client`, and keep the tokens of the old name valid with \
+            "rejected a token refresh with an unknown `client_id`. If the id is your app's, set \
+             it with `TokensBuilder::client`, and keep tokens issued under the old id valid with \
              `accept_client`"
         );
     });
@@ -30,9 +30,9 @@ pub(crate) fn of_another_secret() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "a refresh token was refused because it does not fit this server's token secret and \
-             client name. It may be old or made up. If phones are being signed out, give all \
-             servers the same secret and name, and change them only with `accept` and \
+            "rejected a refresh token that does not fit this server's token secret and client \
+             name. It may be outdated or forged. If clients are being signed out, use the same \
+             secret and name on all servers, and rotate them only with `accept` and \
              `accept_client`"
         );
     });
@@ -42,9 +42,10 @@ pub(crate) fn of_another_key() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "an access token was refused because it names this issuer, but fits none of this \
-             server's keys. It may be old or made up. If clients keep getting 401, give all \
-             servers the same token secret and signing key, and `publish` a key before it signs"
+            "rejected an access token that has this issuer but matches none of this server's \
+             keys. It may be outdated or forged. If clients keep getting 401, use the same token \
+             secret and signing key on all servers, and `publish` a new key before signing with \
+             it"
         );
     });
 }
@@ -54,9 +55,9 @@ pub(crate) fn of_short_window(window: Duration) {
     ONCE.call_once(|| {
         tracing::warn!(
             ?window,
-            "access tokens are so short-lived that a client has less than 30 s to repeat a refresh \
-             whose response was lost, and is signed out after that: call `allow_lost_responses`, \
-             or confirm this time with `window`"
+            "the access token lifetime is so short that a client has less than 30 s to retry a \
+             refresh after a lost response, and is signed out after that: call \
+             `allow_lost_responses`, or set `window` explicitly"
         );
     });
 }

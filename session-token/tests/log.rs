@@ -90,11 +90,11 @@ async fn each_mistake_is_named_once_and_a_correct_application_sees_no_warning() 
         ".timeouts(",
         "Tokens::sign_out_others",
         "TokensBuilder::allow_lost_responses",
-        "a refresh token was refused",
-        "an access token was refused",
-        "old name valid with `accept_client`",
+        "rejected a refresh token",
+        "rejected an access token",
+        "old id valid with `accept_client`",
         "send a form",
-        "less than 30 s to repeat",
+        "less than 30 s to retry",
     ] {
         assert_eq!(log.matches(remedy).count(), 1, "{remedy} in {log}");
     }

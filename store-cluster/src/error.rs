@@ -20,17 +20,18 @@ impl From<ReplicaError> for StoreError {
     fn from(error: ReplicaError) -> Self {
         match error {
             ReplicaError::Uncertain => Self::new(NAME, ErrorKind::Uncertain)
-                .because("not every node that may have the session has answered"),
+                .because("some nodes that may hold the session did not respond"),
             ReplicaError::Unavailable => {
-                unavailable().because("this node is still fetching sessions from the others")
+                unavailable().because("this node is still copying sessions from the other nodes")
             }
             ReplicaError::Unsure => unavailable().because(
-                "this node started alone a moment ago, and another may still join with the session",
+                "this node has just started alone, and a node that holds the session may still \
+                 join",
             ),
             ReplicaError::Retired => unavailable().because(Obstacle::Retired),
             ReplicaError::TooLarge(reason) => Self::too_large(NAME, reason),
             ReplicaError::Full => Self::new(NAME, ErrorKind::Full),
-            ReplicaError::WrongShard => config("the session's id is not in its subject's shard"),
+            ReplicaError::WrongShard => config("the session id does not match its subject's shard"),
         }
     }
 }

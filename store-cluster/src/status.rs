@@ -52,32 +52,33 @@ impl ClusterStore {
             ),
             Figure::new(
                 "session_cluster_started_alone",
-                "1 if this node found no other with sessions, and started an empty cluster",
+                "1 if this node found no peer with sessions and started an empty cluster",
                 self.started_alone().into(),
             ),
             Figure::new(
                 "session_cluster_isolated",
-                "1 if other nodes are alive, and this one receives changes from none of them",
+                "1 if other nodes are alive but this node receives no changes from any of them",
                 self.node().is_isolated().into(),
             ),
             Figure::new(
                 "session_cluster_clock_jump_seconds",
-                "Seconds that this node's clock has jumped ahead without the agreement of all others",
+                "Seconds by which this node's clock has jumped ahead, until all other nodes' \
+                 clocks agree",
                 self.node().clock_jump().map_or(0, |jump| jump.as_secs()),
             ),
             Figure::new(
                 "session_cluster_tombstones",
-                "Ended sessions that this node remembers",
+                "Tombstones of ended sessions on this node",
                 number(usage.tombstones),
             ),
             Figure::new(
                 "session_cluster_bytes",
-                "Bytes used by sessions and by records of ended sessions",
+                "Bytes used by sessions and tombstones",
                 number(usage.bytes),
             ),
             Figure::new(
                 "session_cluster_node_info",
-                "This node and its address for other nodes",
+                "This node's name and advertised address",
                 1,
             )
             .label("cluster", &*local.cluster)
@@ -86,7 +87,8 @@ impl ClusterStore {
         ];
 
         metrics.extend(self.max_bytes().map(|max| {
-            let help = "The bytes beyond which new sessions are refused, and those of visitors at four fifths";
+            let help = "Memory limit in bytes, above which new sessions are rejected (anonymous \
+                ones above 80%)";
             Figure::new("session_cluster_max_bytes", help, number(max))
         }));
         metrics.extend(self.certificate_expires_at().map(|expires_at| {
@@ -134,7 +136,7 @@ fn member_metrics(member: &MemberStatus) -> [Figure; 5] {
         member_up(&member.node, member.is_up),
         metric(
             "session_cluster_member_linked",
-            "1 if this node exchanges sessions with the other node",
+            "1 if this node has a replication link to the other node",
             member.is_linked.into(),
         ),
         metric(
@@ -144,12 +146,12 @@ fn member_metrics(member: &MemberStatus) -> [Figure; 5] {
         ),
         metric(
             "session_cluster_member_stalled",
-            "1 if the other node is alive, but its changes do not arrive directly",
+            "1 if the other node is alive but its changes are not reaching this node directly",
             member.is_stalled.into(),
         ),
         metric(
             "session_cluster_member_lag",
-            "Changes of this node that the other node has not acknowledged",
+            "Changes from this node that the other node has not acknowledged",
             member.lag,
         ),
     ]
@@ -166,7 +168,7 @@ fn refusal_metrics(counts: RefusalCounts) -> impl Iterator<Item = Figure> {
         ("malformed", counts.malformed),
         ("repeated", counts.repeated),
     ];
-    let help = "Refused connections and messages";
+    let help = "Rejected connections and messages";
     reasons.into_iter().map(move |(reason, count)| {
         Figure::new("session_cluster_refused_total", help, count).label("reason", reason)
     })

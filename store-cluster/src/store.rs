@@ -112,7 +112,7 @@ impl ClusterStore {
         // Nobody is waited for if nobody is alive, as behind a partition.
         let has_peers = self.0.node.roster.lock().dialled().next().is_some();
         if replicated.is_ok() && has_peers && !self.0.node.acks.is_replicated(last) {
-            let why = "no other node is reachable, and none has the latest changes";
+            let why = "no other node is reachable, so the latest changes were not replicated";
             replicated = Err(unavailable().unknown().because(why));
         }
 
@@ -140,7 +140,7 @@ impl ClusterStore {
     /// `Config` if the name is invalid; `Unavailable` on a timeout. A retry is safe.
     #[doc(alias = "remove_node")]
     pub async fn forget(&self, node: &str) -> Result<bool, StoreError> {
-        let node = NodeName::new(node).ok_or_else(|| config("the node's name is invalid"))?;
+        let node = NodeName::new(node).ok_or_else(|| config("invalid node name"))?;
 
         let (done, is_done) = oneshot::channel();
         let forgetting = async {
@@ -242,7 +242,7 @@ impl ClusterStore {
             tracing::debug!(
                 seq,
                 ?ack,
-                "a change was applied here, but not acknowledged in time"
+                "a change was applied locally, but not acknowledged in time"
             );
             unavailable().unknown().because(elapsed)
         })

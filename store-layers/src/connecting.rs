@@ -96,7 +96,7 @@ impl<S: SessionStore> Connecting<S> {
             store: OnceLock::new(),
             facts,
             clock,
-            problem: Mutex::new(error.because("it is being opened")),
+            problem: Mutex::new(error.because("still connecting")),
         });
 
         let weak = Arc::downgrade(&shared);
@@ -152,7 +152,7 @@ where
             // `open` panicked, or its runtime ended.
             Ok(None) => {
                 let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);
-                *shared.problem.lock() = error.because("opening it was interrupted");
+                *shared.problem.lock() = error.because("the connection attempt was interrupted");
             }
             Err(elapsed) => {
                 let error = StoreError::new(shared.facts.name, ErrorKind::Unavailable);

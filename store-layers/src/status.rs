@@ -76,24 +76,28 @@ impl<S: SessionStore> Status for Cached<S> {
         }
 
         let usage = self.usage();
-        let lease = "1 if the cache may answer from memory";
+        let lease = "1 if the cache may serve sessions from memory";
         status.figures.extend([
             Figure::new(
                 "session_cache_hits_total",
-                "Loads answered from memory",
+                "Cache hits: loads served from memory",
                 usage.hits,
             ),
             Figure::new(
                 "session_cache_misses_total",
-                "Loads answered by the store",
+                "Cache misses: loads served by the store",
                 usage.misses,
             ),
             Figure::new(
                 "session_cache_loads_total",
-                "Calls that loaded from the store",
+                "Load calls that the cache sent to the store",
                 usage.loads,
             ),
-            Figure::new("session_cache_copies", "Copies held", usage.copies),
+            Figure::new(
+                "session_cache_copies",
+                "Sessions in the cache",
+                usage.copies,
+            ),
             Figure::new("session_cache_holds_lease", lease, usage.holds_lease.into()),
         ]);
         Ok(status)

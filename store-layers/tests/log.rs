@@ -36,7 +36,10 @@ fn hidden_users_whom_session_ids_reveal_are_reported() {
 #[tokio::test]
 async fn hidden_users_of_a_store_that_opens_later_are_reported_with_the_right_remedy() {
     for (sharding, remedy) in [
-        (Sharding::default(), "give the store a `Sharding::keyed`"),
+        (
+            Sharding::default(),
+            "configure the store with `Sharding::keyed`",
+        ),
         (Sharding::keyed(&[7; 32]), "`Connecting::start`"),
     ] {
         let source = MemoryStore::builder().sharding(sharding).build();

@@ -54,8 +54,9 @@ pub(crate) fn warn_if_elsewhere(id: SessionId, store: &Arc<Stripes>) {
 
     if STORES.lock().iter().any(has_session) && IS_SUSPICIOUS.swap(false, Ordering::Relaxed) {
         tracing::warn!(
-            "users are signed out at random: their sessions are in another MemoryStore of this process. Make one store, \
-             and clone it. In actix-web, make it before `HttpServer::new`, whose closure runs once for each worker"
+            "this process has more than one MemoryStore, so users are signed out at random: \
+             create one store and clone it. In actix-web, create it before `HttpServer::new`, \
+             whose closure runs once per worker"
         );
     }
 }

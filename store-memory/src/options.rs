@@ -35,7 +35,7 @@ impl MemoryStore {
 /// assert_eq!(store.usage().sessions, 0);
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "a builder does nothing until `build`"]
+#[must_use = "the builder does nothing until `build` is called"]
 pub struct MemoryStoreBuilder {
     facts: StoreFacts,
     max_sessions: Option<usize>,

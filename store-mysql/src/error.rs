@@ -16,13 +16,13 @@ pub(crate) const TAKES_NO_WRITES: [u16; 4] = [1290, 1792, 1836, 1047];
 
 /// The reason to refuse a server that cannot log transactions at `READ COMMITTED`.
 pub(crate) const STATEMENT_BINLOG: &str =
-    "binlog_format of the server is STATEMENT: set it to ROW or MIXED";
+    "the server's binlog_format is STATEMENT: set it to ROW or MIXED";
 
-const NO_TABLES: &str =
-    "create the tables with `migrate` or `sessions migrate`, or give their `table_prefix`";
+const NO_TABLES: &str = "create the tables with `sessions migrate` or `migrate`. If they already \
+    exist, set `table_prefix` on the builder or, with store-url, in the URL";
 
-const MISROUTED: &str = "ProxySQL sends the store's reads to another host group than its writes: \
-    add a query rule that keeps all statements of the store's user on the writer";
+const MISROUTED: &str = "ProxySQL routes the store's reads and writes to different hostgroups: \
+    add a query rule that sends all statements from the store's user to the writer";
 
 /// The server's number for an error, if the error is the server's.
 pub(crate) fn number(error: &sqlx::Error) -> Option<u16> {

@@ -109,7 +109,7 @@ impl Watch for Poller {
         });
         if !is_queued {
             let error = StoreError::new(NAME, ErrorKind::Unavailable);
-            return Err(error.because("too many echoes are waiting"));
+            return Err(error.because("too many change feed heartbeats are pending"));
         }
         Ok(())
     }
@@ -164,7 +164,7 @@ impl Channel for News {
                     }
                 }
                 // The nonces are dropped, so their senders notice the interruption.
-                Err(error) => tracing::debug!(%error, "cannot poll for ended sessions"),
+                Err(error) => tracing::debug!(%error, "failed to poll for ended sessions"),
             }
         }
     }

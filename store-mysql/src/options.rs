@@ -44,7 +44,7 @@ const MAX_CLIENT_WAIT_SECS: u64 = 120;
 /// # }
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "a builder does nothing until `connect`"]
+#[must_use = "the builder does nothing until `connect` is called"]
 pub struct MySqlStoreBuilder {
     server: MySqlServer,
     table_prefix: String,

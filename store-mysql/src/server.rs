@@ -9,7 +9,7 @@ use sqlx::MySqlPool;
 use sqlx::mysql::MySqlConnectOptions;
 
 const NO_DATABASE: &str =
-    "the URL names no database: expected mysql://user:password@host:3306/database";
+    "the URL has no database name: expected mysql://user:password@host:3306/database";
 
 /// A MySQL server and its login: a URL, sqlx's options, or a pool of the application.
 ///

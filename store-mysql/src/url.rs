@@ -20,7 +20,7 @@ pub(crate) fn parse(text: &str) -> Result<MySqlConnectOptions, String> {
         return Err(why);
     }
 
-    let mut url = Url::parse(text).map_err(|error| format!("the URL cannot be read: {error}"))?;
+    let mut url = Url::parse(text).map_err(|error| format!("invalid URL: {error}"))?;
     let query: Vec<_> = url.query_pairs().into_owned().collect();
     url.set_query(None);
     let mut options = MySqlConnectOptions::from_url(&url).map_err(|error| error.to_string())?;
@@ -56,7 +56,8 @@ fn apply_option(
     value: &str,
 ) -> Result<(MySqlConnectOptions, Option<MySqlSslMode>), &'static str> {
     use MySqlSslMode::{Disabled, Preferred, Required, VerifyCa, VerifyIdentity};
-    const WRONG_MODE: &str = "has an unknown value: write ssl-mode=DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY";
+    const WRONG_MODE: &str = "has an unknown value: use ssl-mode=DISABLED, PREFERRED, REQUIRED, \
+        VERIFY_CA or VERIFY_IDENTITY";
 
     // `plain` makes a text lowercase, and drops its dashes, underscores and spaces.
     let word = plain(value);
@@ -79,7 +80,7 @@ fn apply_option(
         ("sslcert" | "sslkey", _) => (options, Some(Required)),
         // The `mysql` program and Go. The password is sent as it is, so never without TLS.
         ("enablecleartextplugin" | "allowcleartextpasswords", _) => {
-            let mode = switch(Required).map_err(|_| "is neither true nor false")?;
+            let mode = switch(Required).map_err(|_| "must be true or false")?;
             (options.enable_cleartext_plugin(mode.is_some()), mode)
         }
         ("tlssniservername", _) => (options.tls_sni_servername(value), None),
@@ -106,19 +107,22 @@ fn apply_option(
         // Other drivers' spellings have values that the server does not know.
         _ if matches!(name, "timezone" | "time-zone") => (options.timezone(value.to_owned()), None),
         ("statementcachecapacity", _) => {
-            let capacity = value.parse().map_err(|_| "is not a number")?;
+            let capacity = value.parse().map_err(|_| "must be a number")?;
             (options.statement_cache_capacity(capacity), None)
         }
         ("", "") => (options, None),
         // A wrong separator would hide the next option in this value.
         _ if value.contains(['?', ';']) => {
-            return Err("has a ? or a ; in it: write & between options");
+            return Err("contains a ? or ; character: separate options with &");
         }
         (name, _) if OF_THE_APPLICATION.split(' ').any(|known| known == name) => (options, None),
-        ("tableprefix", _) => return Err("is for store-url: call `table_prefix` of the builder"),
+        ("tableprefix", _) => {
+            return Err("only works with store-url: call `table_prefix` on the builder instead");
+        }
         _ => {
             return Err(
-                "is unknown: leave it out, or write ssl-mode, ssl-ca, ssl-cert, ssl-key, socket, user or password",
+                "is unknown: remove it. Supported options include ssl-mode, ssl-ca, ssl-cert, \
+                 ssl-key, socket, user and password",
             );
         }
     })

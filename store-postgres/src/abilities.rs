@@ -167,7 +167,7 @@ impl Watch for PostgresStore {
 
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
         let Some(feed) = &self.0.feed else {
-            return Err(refused("the store has no feed"));
+            return Err(refused("the change feed is disabled for this store"));
         };
         let deadline = self.0.pool.deadline();
         feed.resume(deadline).await?;

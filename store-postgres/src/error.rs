@@ -12,11 +12,13 @@ pub(crate) const NAME: &str = "postgres";
 
 /// The advice for users of a pooler that loses prepared statements, or gives one client those of
 /// another.
-pub(crate) const POOLER_ADVICE: &str = "a pooler mixes up prepared statements: use PgBouncer 1.21 or newer with \
-     `max_prepared_statements` above 0, or the session mode of the pooler (Supabase: port 5432)";
+pub(crate) const POOLER_ADVICE: &str = "the connection pooler does not support prepared \
+    statements: use PgBouncer 1.21 or newer with `max_prepared_statements` above 0, or the \
+    pooler's session mode (Supabase: port 5432)";
 
-const NO_TABLES: &str = "create the tables with `migrate` or `sessions migrate`, or say where they \
-     are, with `schema` and `table_prefix` (in a URL for store-url: ?schema=NAME)";
+const NO_TABLES: &str = "create the tables with `sessions migrate` or `migrate`. If they already \
+    exist, set `schema` and `table_prefix` on the builder or, with store-url, in the URL \
+    (?schema=NAME)";
 
 /// The code for a missing privilege, also that to connect.
 const DENIED: &str = "42501";
@@ -171,7 +173,10 @@ pub(crate) fn refused(why: impl Into<Box<dyn Error + Send + Sync>>) -> StoreErro
 
 /// The warning for a role that needs this `GRANT`.
 pub(crate) fn needs_grant(grant: &str) -> String {
-    format!("sign-ins, sign-outs or the cleanup fail until an administrator runs `{grant}`")
+    format!(
+        "missing privilege: sign-ins, sign-outs or cleanup will fail until an administrator runs \
+         `{grant}`"
+    )
 }
 
 /// The error for a reply that no statement of this store can have.

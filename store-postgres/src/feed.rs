@@ -86,7 +86,7 @@ impl Channel for Notifications {
     }
 
     fn log_failure(&self, error: &StoreError) {
-        tracing::warn!(%error, "the connection that reports ended sessions is lost; connecting again");
+        tracing::warn!(%error, "lost the change feed's LISTEN connection; reconnecting");
     }
 }
 

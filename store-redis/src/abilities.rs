@@ -119,7 +119,7 @@ impl Watch for RedisStore {
     async fn echo(&self, nonce: u64) -> Result<(), StoreError> {
         match &self.0.feed {
             Some(feed) => feed.echo(nonce).await,
-            None => Err(config("the store has no feed")),
+            None => Err(config("the change feed is disabled for this store")),
         }
     }
 }

@@ -177,7 +177,7 @@ impl Shared {
         let memory = self.client.memory(slot, deadline).await?;
         let reservation = memory.reserve(decision.after.as_bytes().len(), percent);
         reservation.map(Some).ok_or_else(|| {
-            let reason = format!("more than {percent} % of the server's memory is in use");
+            let reason = format!("more than {percent}% of the server's memory is in use");
             StoreError::new(NAME, ErrorKind::Full).because(reason)
         })
     }

@@ -57,7 +57,10 @@ impl Shared {
         // Whatever becomes of this write, the caller's own change has not been sent.
         let deleted = self.delete(id, Remember::Id, deadline).await;
         if deleted.map_err(StoreError::unchanged)? {
-            tracing::warn!(session = %id, "Redis has evicted the index of a session, which ends it");
+            tracing::warn!(
+                session = %id,
+                "Redis has evicted the index of a session, so the session has ended"
+            );
         }
         Ok(())
     }

@@ -184,5 +184,5 @@ impl Shared {
 }
 
 fn too_many_large() -> StoreError {
-    unavailable("too many large sessions are being read").contention()
+    unavailable("too many concurrent reads of large sessions").contention()
 }

@@ -58,7 +58,7 @@ use crate::store::RedisStore;
 /// # }
 /// ```
 #[derive(Clone)]
-#[must_use = "a builder does nothing until `connect`"]
+#[must_use = "the builder does nothing until `connect` is called"]
 pub struct RedisStoreBuilder {
     url: Box<str>,
     prefix: Box<str>,
@@ -293,7 +293,7 @@ impl RedisStoreBuilder {
     pub async fn connect(self) -> Result<RedisStore, StoreError> {
         check_scheme(&self.url, NAME).map_err(config)?;
         let location = Location::parse(&self.url)
-            .map_err(|why| config(format!("the URL cannot be used: {why}")))?;
+            .map_err(|why| config(format!("invalid Redis URL: {why}")))?;
 
         let servers = location.servers();
         warn_if_slow(NAME, Some(&servers), Box::pin(self.start(location))).await
@@ -347,9 +347,9 @@ impl RedisStoreBuilder {
 
         if is_active_active(&store.client).await {
             tracing::warn!(
-                "the database is Active-Active, where a change in one region can undo a sign-out \
-                 in another: connect all servers of the application to the same region, or keep \
-                 the sessions in a database with one writable primary"
+                "this is an Active-Active database, where a write in one region can undo a \
+                 sign-out in another: connect all application servers to the same region, or \
+                 store sessions in a database with a single writable primary"
             );
         }
 
@@ -379,7 +379,7 @@ impl RedisStoreBuilder {
         };
 
         if location.tls && cfg!(not(feature = "tls-no-provider")) {
-            return Err(config("TLS needs the feature `tls` of store-redis"));
+            return Err(config("TLS requires the `tls` feature of store-redis"));
         }
 
         // Nothing is opened here: each server is connected to when it is first needed.
@@ -424,8 +424,8 @@ impl RedisStoreBuilder {
 
         if self.certificates.demand_tls() {
             return Err(config(
-                "`tls_roots`, `tls_identity` and `tls_server_name` need a URL with TLS: \
-                 write rediss, rediss-sentinel or rediss-cluster",
+                "`tls_roots`, `tls_identity` and `tls_server_name` require a TLS URL: use the \
+                 scheme rediss, rediss-sentinel or rediss-cluster",
             ));
         }
         Ok(None)

@@ -123,7 +123,8 @@ impl Shared {
             }
             agreed if agreed.is_empty() => Err(unexpected(false)),
             _ => Err(config(
-                "the servers that share these sessions use another sharding",
+                "sharding mismatch: other servers that share this store use a different sharding \
+                 key or version",
             )),
         }
     }

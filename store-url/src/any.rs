@@ -90,7 +90,8 @@ impl AnyStore {
             other => {
                 let feature = format!("{other:?}").to_lowercase();
                 Err(refused(format!(
-                    "this program was built without {feature}: add the feature {feature:?} of store-url"
+                    "this program was built without {feature} support: enable the {feature:?} \
+                     feature of store-url"
                 )))
             }
         }
@@ -137,7 +138,8 @@ impl AnyStore {
             #[cfg(feature = "mysql")]
             Kind::MySql => crate::mysql::builder(&url)?.migration(),
             _ => Err(refused(
-                "only PostgreSQL and MySQL have tables to print; other stores need no privileges for theirs"
+                "migration SQL is only available for PostgreSQL and MySQL; other stores need no \
+                 privileged setup"
                     .to_owned(),
             )),
         }

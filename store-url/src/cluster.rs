@@ -75,7 +75,7 @@ fn credentials(dir: &Path) -> Result<Credentials, StoreError> {
     let found = FILES.iter().find(are_there).ok_or_else(|| {
         let [usual, others] = FILES.map(|files| files.join(", "));
         refused(format!(
-            "certs: {} does not have {usual}, nor {others}",
+            "certs: {} must contain either {usual} or {others}",
             dir.display()
         ))
     })?;
@@ -129,7 +129,7 @@ impl Address {
         }
         if !matches!(url.path(), "" | "/") {
             return Err(format!(
-                "cluster: does not accept the path {:?}",
+                "unexpected path {:?} in a cluster:// URL",
                 url.path()
             ));
         }
@@ -171,7 +171,7 @@ impl Address {
                 ("advertise", value) => self.advertise = Some(host_and_port("advertise", value)?),
                 ("certs", dir) => certs = Some(PathBuf::from(dir)),
                 ("plaintext", "") => is_plaintext = true,
-                ("plaintext", _) => return Err("plaintext takes no value".to_owned()),
+                ("plaintext", _) => return Err("the plaintext option takes no value".to_owned()),
                 ("ack", ack) => self.ack = Some(acknowledgement(ack)?),
                 ("timeout" | "limit", time) => self.timeout = Some(duration(&name, time)?),
                 ("wait", wait) => self.wait = Some(duration("wait", wait)?),
@@ -180,8 +180,8 @@ impl Address {
                 ("memory", size) => self.memory = Some(bytes("memory", size)?),
                 (other, _) => {
                     return Err(format!(
-                        "cluster: has no option {other:?}; it has seeds, node, advertise, certs, \
-                         plaintext, ack, timeout, wait, expect, forget_after and memory"
+                        "unknown cluster:// option {other:?}: expected seeds, node, advertise, \
+                         certs, plaintext, ack, timeout, wait, expect, forget_after or memory"
                     ));
                 }
             }
@@ -195,12 +195,18 @@ impl Address {
         // Plaintext has to be asked for by name: a forgotten `certs` must not turn encryption off.
         self.security = match (certs, is_plaintext) {
             (Some(_), true) => {
-                return Err("plaintext and certs exclude each other: remove one of them".to_owned());
+                return Err(
+                    "plaintext and certs are mutually exclusive: remove one of them".to_owned(),
+                );
             }
             (None, true) => Security::Plaintext,
             (Some(certs), false) => Security::Tls(certs),
             (None, false) => {
-                return Err("the nodes need certificates: add certs=DIRECTORY, or plaintext if all are on this machine".to_owned());
+                return Err(
+                    "cluster nodes require certificates: add certs=DIRECTORY, or plaintext if all \
+                     nodes run on this machine"
+                        .to_owned(),
+                );
             }
         };
         Ok(())
@@ -221,14 +227,15 @@ impl Address {
         let ip = address.ip();
         if ip.is_unspecified() {
             return Err(format!(
-                "other nodes cannot connect to {ip}: use one address of this machine, or its name"
+                "other nodes cannot connect to {ip}: use a specific address of this machine, or \
+                 its host name"
             ));
         }
 
         let is_named = host.parse::<IpAddr>().is_err();
         if is_named && ip.is_loopback() && self.security != Security::Plaintext {
             return Err(format!(
-                "here {host:?} is {ip}, which other machines cannot reach: use an IP address"
+                "{host:?} resolves to {ip}, which other machines cannot reach: use an IP address"
             ));
         }
         self.protected(address)
@@ -238,8 +245,8 @@ impl Address {
     fn protected(&self, address: SocketAddr) -> Result<SocketAddr, String> {
         if self.security == Security::Plaintext && !address.ip().is_loopback() {
             return Err(format!(
-                "plaintext works only on a loopback address: anybody who can reach {address} could read and \
-                 create sessions"
+                "plaintext is only allowed on a loopback address: anyone who can reach {address} \
+                 could read and create sessions"
             ));
         }
         Ok(address)
@@ -258,7 +265,7 @@ async fn resolve(host: &str, port: u16) -> Result<SocketAddr, String> {
         .and_then(Result::ok)
         .and_then(|mut found| found.next())
         .map(|first| SocketAddr::new(first.ip(), port))
-        .ok_or_else(|| format!("the node's own address {host:?} cannot be found"))
+        .ok_or_else(|| format!("failed to resolve this node's address {host:?}"))
 }
 
 /// Reads an IP address or a name, with a port above 0.
@@ -411,7 +418,7 @@ mod tests {
                 Ok("127.0.0.1:7001"),
             ),
             ("cluster://shop@10.0.0.1:7001?certs=a", Ok("10.0.0.1:7001")),
-            ("cluster://shop@0.0.0.0:7001?certs=a", Err("its name")),
+            ("cluster://shop@0.0.0.0:7001?certs=a", Err("its host name")),
             (
                 "cluster://shop@10.0.0.1:7001?plaintext",
                 Err("10.0.0.1:7001"),

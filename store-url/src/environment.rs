@@ -36,10 +36,10 @@ fn choose(variable: impl Fn(&str) -> Option<String>) -> Result<String, StoreErro
     match COMMON.map(variable) {
         [Some(url), None] | [None, Some(url)] => Ok(url),
         [None, None] => Err(refused(format!(
-            "no store is named: set {OWN}, DATABASE_URL or REDIS_URL to its URL"
+            "no session store is configured: set {OWN}, DATABASE_URL or REDIS_URL to its URL"
         ))),
         [Some(_), Some(_)] => Err(refused(format!(
-            "both DATABASE_URL and REDIS_URL are set: put the one that has the sessions into {OWN}"
+            "both DATABASE_URL and REDIS_URL are set: set {OWN} to the URL of the session store"
         ))),
     }
 }

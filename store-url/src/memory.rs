@@ -8,7 +8,10 @@ use crate::options::number;
 pub(crate) fn open(url: &str) -> Result<MemoryStore, String> {
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     if !matches!(path, "memory:" | "memory://") {
-        return Err("memory: has no path, and accepts only ?max=50".to_owned());
+        return Err(
+            "a memory: URL takes no path, and its only option is max, as in memory:?max=50"
+                .to_owned(),
+        );
     }
 
     let mut builder = MemoryStore::builder();
@@ -16,7 +19,9 @@ pub(crate) fn open(url: &str) -> Result<MemoryStore, String> {
         builder = match &*name {
             "max" => builder.max_sessions(number(&name, &value)?),
             other => {
-                return Err(format!("memory: has no option {other:?}; it has max"));
+                return Err(format!(
+                    "unknown memory: option {other:?}: the only option is max"
+                ));
             }
         };
     }

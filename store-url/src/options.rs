@@ -52,7 +52,7 @@ pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
     text.parse()
         .ok()
         .filter(|number| *number > 0)
-        .ok_or_else(|| invalid(name, text, "a number above 0"))
+        .ok_or_else(|| invalid(name, text, "a number greater than 0"))
 }
 
 /// Reads a duration above 0.
@@ -66,10 +66,10 @@ pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, St
     let time = humantime::parse_duration(text)
         .ok()
         .filter(|time| !time.is_zero())
-        .ok_or_else(|| invalid(name, text, "a time such as 500ms, in lower case"))?;
+        .ok_or_else(|| invalid(name, text, "a duration such as 500ms, in lowercase"))?;
 
     if text.contains('M') {
-        tracing::warn!("{name}={text}: M means months; write m for minutes");
+        tracing::warn!("{name}={text}: M means months; use m for minutes");
     }
     Ok(time)
 }

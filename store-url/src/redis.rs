@@ -56,16 +56,18 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
             builder.tls_identity(&read("tls_cert", chain)?, &read("tls_key", key)?)
         }
         (None, None) => builder,
-        _ => return Err("tls_cert and tls_key need each other".to_owned()),
+        _ => return Err("tls_cert and tls_key must be set together".to_owned()),
     };
 
     let scheme = url.split(':').next().unwrap_or_default();
     let has_tls = scheme.starts_with("rediss") || scheme == "valkeys";
     if get("tls_unverified") == Some("true") && !has_tls {
-        return Err("tls_unverified needs a URL with TLS: write rediss".to_owned());
+        return Err("tls_unverified requires a TLS URL: use rediss://".to_owned());
     }
     if get("tls_unverified") == Some("true") && get("tls_roots").is_some() {
-        return Err("tls_unverified would ignore tls_roots: leave one out".to_owned());
+        return Err(
+            "tls_unverified and tls_roots are mutually exclusive: remove one of them".to_owned(),
+        );
     }
 
     let has_sentinels = scheme.ends_with("-sentinel");
@@ -75,7 +77,8 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
             Ok(builder.sentinel_login(username, password))
         }
         _ => Err(
-            "a login to sentinels needs sentinel_password, and a redis-sentinel:// URL".to_owned(),
+            "Sentinel authentication requires sentinel_password and a redis-sentinel:// URL"
+                .to_owned(),
         ),
     }
 }
@@ -104,5 +107,5 @@ fn apply_option(
 /// Reads the file of an option. The error leaves out the path, in case somebody has pasted the key
 /// itself there.
 fn read(name: &str, path: &str) -> Result<Vec<u8>, String> {
-    fs::read(path).map_err(|error| format!("the file of {name} cannot be read: {error}"))
+    fs::read(path).map_err(|error| format!("the {name} file cannot be read: {error}"))
 }

@@ -17,7 +17,10 @@ pub(crate) async fn open(url: &str) -> Result<SqliteStore, StoreError> {
         && !folder.as_os_str().is_empty()
         && !folder.exists()
     {
-        return Err(refused(format!("there is no folder {}", folder.display())));
+        return Err(refused(format!(
+            "the directory {} does not exist",
+            folder.display()
+        )));
     }
     SqliteStore::open(path).await
 }
@@ -28,7 +31,7 @@ pub(crate) async fn open_existing(url: &str) -> Result<SqliteStore, StoreError> 
     let file = file(url);
 
     if !Path::new(&file).exists() {
-        return Err(refused(format!("there is no file {file}")));
+        return Err(refused(format!("the file {file} does not exist")));
     }
     SqliteStore::builder(path).existing().open().await
 }
@@ -37,7 +40,9 @@ pub(crate) async fn open_existing(url: &str) -> Result<SqliteStore, StoreError> 
 fn path(url: &str) -> Result<&str, StoreError> {
     if matches!(url, "sqlite:" | "sqlite://" | "file:" | "file://") {
         return Err(refused(
-            "the URL names no file: expected sqlite:FILE, or sqlite::memory: for none".to_owned(),
+            "the URL has no file path: expected sqlite:FILE, or sqlite::memory: for an in-memory \
+             database"
+                .to_owned(),
         ));
     }
 

@@ -58,12 +58,12 @@ impl Target {
                 || scheme.contains(['=', '@', ' ']) =>
             {
                 return Err(refused(format!(
-                    "the URL does not begin with a scheme: the accepted forms are {EXPECTED}"
+                    "the URL does not start with a scheme: the accepted forms are {EXPECTED}"
                 )));
             }
             _ => {
                 return Err(refused(format!(
-                    "there is no store {scheme:?}; the accepted forms are {EXPECTED}"
+                    "unknown store scheme {scheme:?}: the accepted forms are {EXPECTED}"
                 )));
             }
         };

@@ -15,9 +15,10 @@ const CHAIN: &str = "node.pem";
 const KEY: &str = "node.key";
 const FILES: [&str; 3] = [AUTHORITY, CHAIN, KEY];
 
-/// Creates a certificate authority for a cluster, and one certificate for all of its nodes. They
-/// are meant for trying out a cluster on one machine: the authority's key is not kept, and the
-/// certificates do not expire.
+/// Creates a certificate authority for a cluster, and one certificate for all of its nodes.
+///
+/// For trying out a cluster on one machine only: the CA key is discarded, and the certificates
+/// never expire.
 #[derive(Clone, Debug, Args)]
 pub struct Certificates {
     /// The name of the cluster: the NAME in its cluster:// URL.
@@ -82,8 +83,8 @@ impl Certificates {
                 // The directory was renamed, so the temporary one must not be removed.
                 let _ = new.keep();
                 Ok(format!(
-                    "made {}, {CHAIN} and {KEY}: keep the key secret, because anybody who has it can \
-                     join the cluster {:?} and read every session",
+                    "created {}, {CHAIN} and {KEY}: keep the key secret, because anyone who has \
+                     it can join the cluster {:?} and read every session",
                     dir.join(AUTHORITY).display(),
                     self.cluster
                 ))
@@ -135,11 +136,11 @@ impl Certificates {
     fn found(&self, dir: &Path) -> Result<String, String> {
         match FILES.iter().find(|file| !dir.join(file).exists()) {
             None => Ok(format!(
-                "{} holds certificates: nothing was changed",
+                "{} already contains certificates: nothing was changed",
                 dir.display()
             )),
             Some(file) => Err(format!(
-                "{} is there, and has no {file}: nothing was changed",
+                "{} exists, but {file} is missing: nothing was changed",
                 dir.display()
             )),
         }
@@ -159,7 +160,7 @@ fn is_empty(dir: &Path) -> io::Result<bool> {
 /// key.
 fn issue(cluster: &str) -> Result<[String; 3], rcgen::Error> {
     let mut params = CertificateParams::default();
-    let name = format!("authority of the cluster {cluster}, for trials");
+    let name = format!("test CA for the cluster {cluster}");
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
@@ -218,7 +219,7 @@ mod tests {
         let dir = place.path().join("new/certs");
         assert!(certificates(&dir).check().is_err());
         let told = certificates(&dir).make().unwrap();
-        assert!(told.starts_with("made "), "{told}");
+        assert!(told.starts_with("created "), "{told}");
         let key = text(&dir, KEY);
         let told = certificates(&dir).make().unwrap();
         assert!(told.contains("nothing was changed"), "{told}");

@@ -42,8 +42,7 @@ pub(super) async fn page(
     match spawn_blocking(move || read(&page, wants_html)).await {
         Ok(Some(response)) => ([(header::VARY, "accept")], response).into_response(),
         _ => {
-            let why =
-                "This page is not here. The manual is in the folder docs of the repository.\n";
+            let why = "Page not found. The manual is in the repository's docs folder.\n";
             (StatusCode::NOT_FOUND, why).into_response()
         }
     }

@@ -38,8 +38,8 @@ pub use self::server::run_lab_server;
 /// The port of the page, if it is free.
 const PORT: u16 = 3000;
 
-/// Starts three servers and 30 visitors on this machine, and a page that explains cookies, sessions
-/// and tokens with them.
+/// Starts three servers and 30 simulated visitors on this machine, with a page that uses them to
+/// explain cookies, sessions and tokens.
 #[derive(Clone, Debug, Args)]
 pub struct Lab {
     /// The address and port of the page. Defaults to 127.0.0.1:3000, or to a free port if that one
@@ -47,12 +47,12 @@ pub struct Lab {
     #[arg(long, value_name = "ADDRESS", conflicts_with = "measure", value_parser = address)]
     listen: Option<SocketAddr>,
 
-    /// Prints a table of how many visitors stay signed in through each failure, and ends.
+    /// Prints a table of how many visitors stay signed in through each failure, then exits.
     #[arg(long)]
     measure: bool,
 
-    /// Keeps the sessions of the third way in this store, such as postgres://host/database. By
-    /// default valkey-server or redis-server is started, if one is installed; otherwise the servers
+    /// The store for the shared-storage deployment, such as postgres://host/database. By default,
+    /// the lab starts valkey-server or redis-server if one is installed; otherwise the servers
     /// share an SQLite file.
     #[arg(long, value_name = "URL")]
     storage: Option<String>,

@@ -121,7 +121,10 @@ async fn serve(
             // The storage may be down when this server starts.
             Err(error) if strategy == Strategy::Storage => {
                 if !std::mem::replace(&mut is_reported, true) {
-                    tracing::error!("server {} waits for the storage: {error}", settings.name);
+                    tracing::error!(
+                        "server {} is waiting for the storage: {error}",
+                        settings.name
+                    );
                 }
                 if timeout(RETRY, stopping.wait_for(|stop| *stop))
                     .await

@@ -103,7 +103,7 @@ fn shelf() -> Markup {
 fn cart_table(cart: &Cart) -> Markup {
     html! {
         @if shop::lines(cart).next().is_none() {
-            p.hint #empty { "It is empty. What you add stays, also when you sign in." }
+            p.hint #empty { "Your cart is empty. Anything you add is kept when you sign in." }
         } @else {
             table {
                 thead {

@@ -49,7 +49,7 @@ pub(crate) fn error(status: StatusCode, title: &str, detail: &str) -> Markup {
                     h1 { (title) }
                     @if !detail.is_empty() { p.lead { "Details: " (detail) "." } }
                     @if status == StatusCode::CONFLICT {
-                        p { "If you clicked twice, one click has counted." }
+                        p { "If you clicked twice, one of the clicks went through." }
                     }
                     p { a.button href="/" { "Back to the shop" } }
                 }
@@ -77,7 +77,7 @@ fn document(title: &str, csrf_token: Option<&str>, body: &Markup) -> Markup {
             }
 
             body {
-                a.skip href="#content" { "Skip to the content" }
+                a.skip href="#content" { "Skip to content" }
                 (body)
                 footer {
                     p {

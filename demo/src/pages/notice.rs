@@ -102,7 +102,7 @@ impl Notice {
             Self::DeviceGone => "That device was signed out already.",
             Self::Ordered => "Thank you! Your order is on its way to nowhere; the cart is empty.",
             Self::NothingToOrder => {
-                "Your cart is empty. If you clicked twice, the first click has placed your order."
+                "Your cart is empty. If you clicked twice, the first click placed your order."
             }
             Self::CartChanged => "Your cart has changed, so nothing was ordered. Please check it.",
             Self::SignInFirst => "Sign in first.",
@@ -113,7 +113,7 @@ impl Notice {
             Self::Confirmed => "Your password is confirmed. You can go ahead.",
             Self::InPersonOnly => "Refused: only the customer can do this, not support staff.",
             Self::Back => "The impersonation has ended.",
-            Self::WebView => "This web view is signed in, for as long as the phone is.",
+            Self::WebView => "This web view stays signed in for as long as the phone does.",
             Self::Nothing => "",
         }
     }

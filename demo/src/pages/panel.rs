@@ -62,7 +62,7 @@ pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
                     span.dim {
                         "behind a cache, " (cache.hits) " of " (cache.hits + cache.misses)
                         " loads from memory"
-                        @if !cache.holds_lease { "; not in use now, because the feed is late" }
+                        @if !cache.holds_lease { "; bypassed while the change feed lags" }
                     }
                 }
                 @if let Some(draining) = app.draining() {
@@ -100,11 +100,11 @@ fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
             dt { "Expires" }
             dd { (time(record.expires_at(), &ahead(record.expires_at(), now))) }
             @if record.deadline() != record.expires_at() {
-                dt { "At the latest" }
+                dt { "Absolute expiry" }
                 dd { (time(record.deadline(), &ahead(record.deadline(), now))) }
             }
             dt { "Idle timeout" }
-            dd { (header.idle.map_or_else(|| "none: it is remembered".to_owned(), format_duration)) }
+            dd { (header.idle.map_or_else(|| "none (“Remember me”)".to_owned(), format_duration)) }
             dt { "Last seen" }
             dd { (time(record.last_seen_at(), &ago(record.last_seen_at(), now))) }
             dt { "Created" }
@@ -132,7 +132,7 @@ fn secrets(record: &Record) -> Markup {
     let former = count(SecretState::Former);
     html! {
         (if record.was_presented() { "in use" } else { "not used yet" })
-        @if record.was_presented() && unseen > 0 { ", " (unseen) " newer not used yet" }
+        @if record.was_presented() && unseen > 0 { ", " (unseen) " newer but unused" }
         @if former > 0 { ", " (former) " replaced" }
     }
 }

@@ -151,8 +151,8 @@ async fn reuse(app: &App, phone: &mut Phone) -> Markup {
              over and press again: the token then counts as stolen, and the session ends.",
         ),
         400 => Some(
-            "Refused. After its window, a used token counts as stolen. The session has ended, for \
-             the thief and the phone alike.",
+            "Refused. After the grace period, a reused token is treated as stolen. The session \
+             has ended, for both the thief and the phone.",
         ),
         _ => None,
     };

@@ -48,7 +48,7 @@ async fn a_redis_failure_is_logged_once_with_its_cause() {
     };
     shop.breaks(
         "it is full",
-        "nobody can sign in: redis store: full",
+        "users cannot sign in: redis store: full",
         sign_in,
     )
     .await;

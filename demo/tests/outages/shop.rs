@@ -53,7 +53,7 @@ impl Shop {
             let _ = self.server.client().try_sign_in("bob", false).await;
             self.server.client().try_write("n", &1.into()).await;
             let log = self.server.log();
-            log.rfind("the session store works again") > log.rfind("ERROR")
+            log.rfind("the session store has recovered") > log.rfind("ERROR")
         })
         .await;
         self.seen.set(self.problems().len());

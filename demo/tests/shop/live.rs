@@ -56,7 +56,7 @@ async fn a_panel_receives_events_until_the_session_ends() {
     panel.is_told("The store's feed").await;
     tokio::time::sleep(Duration::from_millis(1_100)).await;
     client.id().await;
-    panel.is_told("It was given a new secret").await;
+    panel.is_told("Its secret was rotated").await;
     // After a requested renewal, the cookie that opened the panel is refused. The new cookie opens
     // the next panel.
     client.call("/api/lab/renew").await;

@@ -71,7 +71,7 @@ async fn a_visitor_shops_signs_in_orders_and_signs_out() {
     assert_eq!(client.entry("cart").await, json!({"assam": 2}));
 
     let shop = send(&client, "/check-out", "").await;
-    assert!(shop.contains("Thank you!") && shop.contains("It is empty"));
+    assert!(shop.contains("Thank you!") && shop.contains("Your cart is empty. Anything"));
     let shop = send(&client, "/sign-out", "").await;
     assert!(shop.contains("You are signed out") && !shop.contains("alice"));
     assert_eq!(client.cookie(), None);
@@ -83,7 +83,7 @@ async fn remember_me_is_thirty_days_without_an_idle_timeout() {
     let client = server.client();
     let body = "user=alice&password=wonderland&remember=yes";
     let shop = send(&client, "/sign-in", body).await;
-    assert!(shop.contains("it is remembered"));
+    assert!(shop.contains("none (“Remember me”)"));
     let session = client.session().await;
     assert_eq!(session["expires_at"], session["deadline"]);
 }
@@ -259,7 +259,11 @@ async fn entries_that_no_longer_decode_break_no_page() {
     let client = server.client();
     client.write("visits", &json!("often")).await;
     client.write("cart", &json!([1, 2, 3])).await;
-    assert!(page(&client, "/").await.contains("It is empty"));
+    assert!(
+        page(&client, "/")
+            .await
+            .contains("Your cart is empty. Anything")
+    );
     let shop = send(&client, "/cart", "action=add&tea=assam").await;
     assert!(shop.contains("€ 5.40</strong>"));
     assert_eq!(client.entry("cart").await, json!({"assam": 1}));

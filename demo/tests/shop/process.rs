@@ -122,7 +122,7 @@ async fn a_full_store_becomes_healthy_again_without_a_request() {
         visitor.try_write("n", &json!(1)).await;
     }
     let full = health().await;
-    assert!(full.contains("new visitors get no session"), "{full}");
+    assert!(full.contains("anonymous sessions"), "{full}");
     for visitor in &visitors {
         visitor.call("/api/sign-out").await;
     }
@@ -160,7 +160,7 @@ fn certificates_are_created_once_and_missing_ones_are_reported_with_the_fix() {
     assert!(message.contains("certs shop --dir mine"), "{message}");
     let (is_done, message) = demo(&["certs", "shop", "--dir", "mine"]);
     assert!(is_done, "{message}");
-    assert!(message.starts_with("made mine/ca.pem"), "{message}");
+    assert!(message.starts_with("created mine/ca.pem"), "{message}");
     let key = std::fs::read(place.path().join("mine/node.key")).unwrap();
     let (is_done, message) = demo(&["certs", "shop", "--dir", "mine"]);
     assert!(is_done, "{message}");

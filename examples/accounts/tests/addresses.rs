@@ -11,7 +11,7 @@ async fn a_sign_up_neither_reveals_an_account_nor_opens_one() {
         browser.post("/sign-up", &[("email", email)]).await;
         assert_says(
             browser.visit("/sign-in").await,
-            &format!("a mail to {email}"),
+            &format!("an email to {email}"),
         );
         assert_eq!(site.link(email).await.starts_with("/welcome/"), has_token);
         assert!(!site.accepts(email, "").await);
@@ -38,7 +38,7 @@ async fn no_form_takes_more_than_one_address() {
     for path in ["/sign-up", "/forgot", "/magic", "/email", "/team"] {
         for email in ["", "a@", "a@example.com,b", "a@example.com\nBcc: b"] {
             let form = [("email", email), ("current", PASSWORD)];
-            assert_says(alice.post(path, &form).await, "email address.");
+            assert_says(alice.post(path, &form).await, "address is not valid");
         }
     }
 }
@@ -151,7 +151,7 @@ async fn no_form_mails_an_address_with_an_evident_typo() {
             let reply = alice
                 .post(path, &[("email", email), ("current", PASSWORD)])
                 .await;
-            assert_says(reply.clone(), "Check your spelling");
+            assert_says(reply.clone(), "Check the spelling");
             assert_says(reply, &format!("value=\"{email}\""));
         }
     }

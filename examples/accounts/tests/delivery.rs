@@ -171,7 +171,7 @@ fn a_mistake_in_the_url_gets_the_advice_that_mends_it() {
         // This is a valid URL, with the host `me` and the port 25.
         ("smtps://me:25/secret@mail.test", "%2F"),
         ("smtps://me:a?secret@mail.test", "%3F"),
-        ("mail.test:587", "begin it with"),
+        ("mail.test:587", "must start with"),
     ] {
         let error = by_smtp(url, sender()).err().expect(url).to_string();
         assert!(

@@ -106,7 +106,7 @@ async fn a_deletion_needs_the_password_and_leaves_no_session_link_or_cookie() {
     let deleted = alice.post("/delete", &[("current", PASSWORD)]).await;
     let cookie = deleted.headers()["set-cookie"].to_str().unwrap();
     assert!(cookie.contains("Max-Age=0"), "{cookie}");
-    assert_says(alice.visit(deleted.location()).await, "is deleted");
+    assert_says(alice.visit(deleted.location()).await, "has been deleted");
     assert_eq!(site.mail(ALICE).await.subject, "Your account was deleted");
 
     // Ask the store, because a link that is presented would be removed in any case.
@@ -161,7 +161,7 @@ async fn an_invitation_that_another_user_opens_says_who_is_signed_in() {
     let page = carol.visit(&link).await;
     assert_says(
         page.clone(),
-        &format!("No invitation is waiting for {CAROL}"),
+        &format!("There are no invitations for {CAROL}"),
     );
     assert_says(page, "Sign in with another address");
 }

@@ -111,7 +111,7 @@ async fn a_bad_password_is_refused_everywhere_and_costs_no_link() {
             "Use at least 15",
         );
         assert_says(choose(&alice, path, "ILoveYouForever").await, "too common");
-        assert_says(alice.post(path, &mistyped).await, "differ");
+        assert_says(alice.post(path, &mistyped).await, "do not match");
         assert_eq!(alice.post(path, &mistyped).await.status(), 422);
         assert_eq!(alice.visit(path).await.status(), 200);
     }
@@ -131,7 +131,7 @@ async fn a_change_needs_the_current_password_and_ends_the_other_sessions() {
     assert!(!site.accepts(ALICE, NEW_PASSWORD).await);
 
     choose(&alice, "/password", NEW_PASSWORD).await;
-    assert_says(alice.get("/").await, "Your password is changed.");
+    assert_says(alice.get("/").await, "Your password has been changed.");
     assert_eq!(phone.get("/").await.status(), 401);
     assert!(site.accepts(ALICE, NEW_PASSWORD).await);
     assert_eq!(site.mail(ALICE).await.subject, "Your password was changed");

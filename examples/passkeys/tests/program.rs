@@ -38,6 +38,6 @@ fn it_refuses_an_address_at_which_it_would_not_work() {
     let folder = TempDir::new().unwrap();
     for address in ["http://127.0.0.1:3000", "https://app.test/shop"] {
         let error = start(&folder, &[("SITE_URL", address)]).unwrap_err();
-        assert!(error.contains("SITE_URL needs a domain"), "{error}");
+        assert!(error.contains("SITE_URL must be a domain"), "{error}");
     }
 }

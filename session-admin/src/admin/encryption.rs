@@ -15,7 +15,7 @@ use crate::reply::{Failure, Reply};
 /// The number of sessions that are examined if a store has no list of keys.
 const SAMPLE: usize = 256;
 
-const ADVICE: &str = "connect to an application that has the key, with --store app:PATH";
+const ADVICE: &str = "use --store app:PATH to connect to an application that has the key";
 
 impl Admin {
     /// Returns what encryption hides. Older applications register no keys, so a sample is checked
@@ -92,7 +92,7 @@ pub(super) fn user(name: &str, hidden: Hidden) -> Result<Subject, Failure> {
         return Err(users_are_hidden());
     }
     if name.starts_with(RESERVED_PREFIX) {
-        let why = format!("no user's name begins with {RESERVED_PREFIX:?}");
+        let why = format!("invalid user name: the prefix {RESERVED_PREFIX:?} is reserved");
         return Err(Failure::Refused(why));
     }
     Ok(Subject::new(name).map_err(SessionError::from)?)
@@ -108,7 +108,7 @@ pub(super) async fn refuse_or_warn(
         Hidden::Nothing => return Ok(()),
         _ if contents => return Err(contents_are_hidden()),
         Hidden::Values => "labels",
-        Hidden::Users => "users' names and labels",
+        Hidden::Users => "user names and labels",
     };
 
     let warning = format!(
@@ -123,7 +123,7 @@ pub(super) fn contents_are_hidden() -> Failure {
 }
 
 fn users_are_hidden() -> Failure {
-    Failure::Refused(format!("users' names are hidden from this store: {ADVICE}"))
+    Failure::Refused(format!("user names are encrypted in this store: {ADVICE}"))
 }
 
 pub(super) fn has_alias(record: &Record) -> bool {

@@ -16,7 +16,7 @@ use super::{Admin, number, reply};
 use crate::reply::{Failure, Reply};
 use crate::request::{Author, Target};
 
-const NO_SESSION: &str = "no session was ended: there is none";
+const NO_SESSION: &str = "no matching sessions to end";
 
 /// Sessions with their users, who can no longer be looked up once the sessions have ended.
 type Ended = Vec<(SessionId, Option<Subject>)>;
@@ -105,7 +105,10 @@ impl Admin {
         let (user, ended) = self.sign_out(name).await?;
         if ended.is_empty() && self.is_external {
             if progress {
-                send_progress(replies, "no session so far; checking for hidden names");
+                send_progress(
+                    replies,
+                    "no sessions found yet; checking for encrypted user names",
+                );
             }
             self.refuse_aliases(&user).await?;
         }
@@ -163,11 +166,12 @@ impl Admin {
         let warning = match self.sessions.refuse_adoption(user).await {
             Ok(false) => return Ok(false),
             Ok(true) => {
-                "sessions in the legacy session system are not counted, and will not be adopted"
+                "legacy sessions are not included in the count, but can no longer be adopted"
             }
             // A store that is full can still end sessions, and then has room.
             Err(error) if error.kind() == ErrorKind::Full => {
-                "the store is full, so legacy sessions can still be adopted: run this again"
+                "the store is full, so adoption of legacy sessions could not be blocked: run the \
+                 command again"
             }
             Err(error) => return Err(error.into()),
         };
@@ -221,7 +225,7 @@ impl Admin {
 /// A store that is too full for a notice must not keep anybody signed in, so this is no failure.
 async fn warn_unless_logged(notice: Result<(), SessionError>, replies: &Sender<Reply>) {
     if let Err(why) = notice.map_err(Failure::from) {
-        let warning = format!("this could not be written to the application's log: {why}");
+        let warning = format!("failed to record this action in the application's log: {why}");
         // Whether or not somebody reads it, the sessions end.
         let _ = replies.send(Reply::Warning(warning)).await;
     }

@@ -107,8 +107,9 @@ impl Admin {
 
         for pass in [Pass::Users, Pass::Others, Pass::Last] {
             if self.is_clock_in_doubt().await {
-                let why = "this server's clock has jumped ahead, and hides sessions that other servers \
-                           still accept: correct it, or run the command on another server";
+                let why = "this server's clock has jumped ahead, so it would miss sessions that \
+                    other servers still accept: correct the clock, or run the command on another \
+                    server";
                 tally.fail(Failure::Store(why.to_owned()));
             }
             self.run_pass(pass, scan, visitors, &mut tally, &on_progress)
@@ -120,7 +121,7 @@ impl Admin {
                 target: "sessions",
                 by = self.author(),
                 %error,
-                "staff could not end everybody's sessions: run the command again"
+                "failed to end all sessions: run the command again"
             );
             return Err(error);
         }
@@ -131,7 +132,7 @@ impl Admin {
             && visitors == Visitors::End
             && let Err(why) = self.remove_keys().await
         {
-            let warning = format!("the list of encryption keys could not be removed: {why}");
+            let warning = format!("failed to remove the encryption key list: {why}");
             reply(replies, Reply::Warning(warning)).await?;
         }
         Ok(tally.ended)

@@ -128,9 +128,7 @@ impl Admin {
             .record_of(id)
             .await?
             .filter(|record| !record.is_reserved())
-            .ok_or_else(|| {
-                Failure::NotFound(format!("there is no session {id}, or it has ended"))
-            })?;
+            .ok_or_else(|| Failure::NotFound(format!("session {id} was not found or has ended")))?;
 
         let hidden = match encryption::hidden(&**self.sessions.store()).await? {
             Hidden::Nothing if key_of(&record).is_some() => Hidden::Values,

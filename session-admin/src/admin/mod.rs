@@ -89,12 +89,12 @@ impl Admin {
 
     async fn forget_node(&self, node: &str) -> Result<(), Failure> {
         let Some(forget) = &self.forget else {
-            let why = "only the nodes of a cluster can be forgotten";
+            let why = "`forget` only works on a cluster store";
             return Err(Failure::Refused(why.to_owned()));
         };
 
         if !forget(node.to_owned()).await? {
-            let why = format!("this node knows of no node {node:?} that has failed");
+            let why = format!("no failed node named {node:?} is known to this node");
             return Err(Failure::NotFound(why));
         }
         Ok(())

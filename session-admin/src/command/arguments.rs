@@ -14,8 +14,8 @@ const SCREEN: u64 = 100;
 #[derive(Debug, Parser)]
 #[command(name = "sessions", version, after_help = EXAMPLES)]
 pub(super) struct Arguments {
-    /// The store, or app:PATH for a running application [default: $SESSION_STORE, $DATABASE_URL or
-    /// $REDIS_URL]
+    /// The store URL, or app:PATH for a running application [default: $SESSION_STORE, $DATABASE_URL
+    /// or $REDIS_URL]
     #[arg(long, global = true, value_name = "URL")]
     pub(super) store: Option<String>,
 
@@ -29,8 +29,8 @@ pub(super) struct Arguments {
 
 const EXAMPLES: &str = "\
 Examples:
-  sessions list --user alice              alice's devices
-  sessions end ID                         sign one of them out
+  sessions list --user alice              list alice's sessions
+  sessions end ID                         end one of them
   sessions end --user alice --reason 'lost phone'
   sessions count --json
   sessions export --user alice > alice.jsonl    one session per line
@@ -40,75 +40,76 @@ Stores:
   postgres://user:password@host/database, with ?schema=NAME if the tables are not in public
   mysql://user:password@host/database
   sqlite:FILE
-  app:PATH        the socket of an application, for sessions in its memory, in a cluster, or encrypted
-  With a password in it, set the URL in the environment: others can read arguments.
+  app:PATH        an application's admin socket, for in-memory, cluster or encrypted stores
+  If the URL has a password, set it in the environment: other users can see arguments.
 
 Exit codes:
-  0 done
-  1 there is no such session, user or node
-  2 refused: correct the arguments, the URL, the login or the certificates
+  0 success
+  1 session, user or node not found
+  2 refused: check the arguments, URL, credentials and certificates
   3 the store failed";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Action {
     /// Lists sessions, without their contents
     List {
-        /// Only those of this user, the newest sign-in first, each with its web views
+        /// Lists only this user's sessions, newest sign-in first, each with its web views
         #[arg(long, value_name = "NAME")]
         user: Option<String>,
-        /// Only those in which somebody is signed in
+        /// Lists only signed-in sessions
         #[arg(long)]
         signed_in: bool,
-        /// At most this many, 0 for all [default: 100; all with --json]
+        /// The maximum number of sessions to list, or 0 for all [default: 100; all with --json]
         #[arg(long, value_name = "NUMBER")]
         limit: Option<u64>,
     },
     /// Shows one session
     Show {
-        /// The session's id, from `list`
+        /// The session id, as shown by `list`
         #[arg(value_parser = |text: &str| id(text, "list"))]
         id: SessionId,
-        /// Also shows what the application keeps in it, which may be personal
+        /// Also shows the session's contents, which may include personal data
         #[arg(long)]
         contents: bool,
     },
-    /// Counts the sessions
+    /// Counts sessions
     Count {
-        /// Only those of this user
+        /// Counts only this user's sessions
         #[arg(long, value_name = "NAME")]
         user: Option<String>,
     },
-    /// Ends sessions: signs users out. Asks for confirmation if there are several
+    /// Ends sessions, signing their users out. Asks for confirmation before ending more than one
     ///
-    /// All servers of the application see it at once, and its log says who did it, and why.
+    /// Takes effect on all application servers immediately. The application logs who did it and
+    /// why.
     End(End),
-    /// Prints sessions with their contents, as JSON, such as for a user's data access request
+    /// Exports sessions and their contents as JSON, for example for a data access request
     Export {
-        /// The sessions of this user
+        /// Exports this user's sessions
         #[arg(long, value_name = "NAME", required_unless_present = "all")]
         user: Option<String>,
-        /// Everybody's sessions
+        /// Exports all sessions
         #[arg(long, conflicts_with = "user")]
         all: bool,
     },
-    /// Cleans up expired sessions at once
+    /// Removes expired sessions now
     ///
-    /// The application does this every minute. Its observers are notified of sessions that it
-    /// removes, such as a cart that expired with goods in it, but not of those that this command
-    /// removes.
+    /// The application does this itself every minute, and notifies its observers of each expired
+    /// session (for example, to track abandoned carts). Observers are not notified of sessions that
+    /// this command removes.
     Purge,
-    /// Creates the tables of the store, or updates them to this release
+    /// Creates the store's tables, or upgrades their schema for this release
     Migrate {
         /// Prints the SQL for PostgreSQL or MySQL instead of running it, for a database
         /// administrator
         #[arg(long)]
         print: bool,
     },
-    /// Removes a failed node that will not come back from a cluster node's list of members
+    /// Permanently removes a failed node from the cluster's member list
     ///
-    /// Run it against any remaining node, which tells the others: --store app:PATH.
+    /// Run it against any remaining node with --store app:PATH. That node notifies the others.
     Forget {
-        /// The name of the node that failed
+        /// The name of the failed node
         node: String,
     },
 }
@@ -116,34 +117,34 @@ pub(super) enum Action {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("target").required(true).args(["ids", "user", "all"])))]
 pub(super) struct End {
-    /// The ids of the sessions, from `list`
+    /// The ids of the sessions to end, as shown by `list`
     #[arg(value_name = "ID", value_parser = |text: &str| id(text, "end"))]
     ids: Vec<SessionId>,
-    /// All sessions of this user. Sign-ins that are under way are refused
+    /// Ends all of this user's sessions, and rejects their sign-ins in progress
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Everybody's sessions: first those of users, then those of anonymous visitors
+    /// Ends all sessions: signed-in ones first, then anonymous ones
     #[arg(long)]
     pub(super) all: bool,
-    /// With --all: keeps the sessions of anonymous visitors, and the list of encryption keys
+    /// With --all: keeps anonymous sessions and the encryption key list
     #[arg(long, conflicts_with_all = ["ids", "user"])]
     spare_visitors: bool,
-    /// Does not ask for confirmation
+    /// Skips the confirmation prompt
     #[arg(long, short)]
     pub(super) yes: bool,
-    /// The reason, for the application's log. At most 200 characters, together with NAME@HOST
+    /// The reason to record in the application's log. At most 200 characters, including NAME@HOST
     #[arg(long, value_name = "TEXT")]
     pub(super) reason: Option<String>,
-    /// The name of the person who ends them, for the application's log [default: the user at this
-    /// terminal]
+    /// The operator's name to record in the application's log [default: the current user]
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
 }
 
 /// Reads a session's id. Any other text is most likely a user's name, which `command` takes.
 fn id(text: &str, command: &str) -> Result<SessionId, String> {
-    text.parse()
-        .map_err(|error| format!("{error}. For a user's sessions: sessions {command} --user NAME"))
+    text.parse().map_err(|error| {
+        format!("{error}. To select a user's sessions, run: sessions {command} --user NAME")
+    })
 }
 
 impl End {

@@ -17,17 +17,17 @@ pub(super) fn ending(target: &Target, count: Option<u64>, store: &str) -> Result
         Some(0 | 1) => return Ok(()),
         Some(count) => format!("{count} sessions"),
         None if matches!(target, Target::AllButVisitors) => {
-            "all sessions except those of visitors".to_owned()
+            "all sessions except anonymous ones".to_owned()
         }
         None => "all sessions".to_owned(),
     };
     let whom = match target {
-        Target::These(_) => "whoever uses them".to_owned(),
+        Target::These(_) => "their users".to_owned(),
         Target::User(user) => escaped(user),
         Target::Everybody | Target::AllButVisitors => "everybody".to_owned(),
     };
     let question = format!(
-        "This ends {sessions} in {}, and signs out {whom}.",
+        "This will end {sessions} in {} and sign out {whom}.",
         escaped(store)
     );
 

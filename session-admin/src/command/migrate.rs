@@ -10,8 +10,7 @@ use crate::reply::Failure;
 /// Creates or updates the tables, or prints the SQL for it.
 pub(super) async fn migrate(url: &str, is_printed: bool, json: bool) -> Result<(), Failure> {
     if source::is_application(url) {
-        let why =
-            "a running application has nothing to migrate: give the URL of its store with --store";
+        let why = "cannot migrate through app:PATH: pass the store's own URL with --store";
         return Err(Failure::Refused(why.to_owned()));
     }
 
@@ -31,6 +30,6 @@ pub(super) async fn migrate(url: &str, is_printed: bool, json: bool) -> Result<(
     if json {
         return print("{\"ready\":true}\n");
     }
-    print::message("the store is ready for this release");
+    print::message("the store is up to date");
     Ok(())
 }

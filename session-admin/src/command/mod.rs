@@ -138,8 +138,8 @@ async fn follow_end_all(
         result = print_replies(replies, action, json, &mut progress) => result,
         Ok(()) = tokio::signal::ctrl_c() => {
             if source::is_application(url) {
-                let why = "interrupted, but the application continues. It is done when its log \
-                           says: staff ended everybody's sessions";
+                let why = "interrupted, but the application is still ending sessions. It has \
+                    finished when it logs: staff ended everybody's sessions";
                 return Err(Failure::Store(why.to_owned()));
             }
             Err(Failure::Store("interrupted".to_owned()))
@@ -191,7 +191,9 @@ async fn print_replies(
                 printer.session(&session)?;
             }
             Reply::Count(count) => printer.count(count)?,
-            Reply::Estimate(count) => print::note(&format!("about {count}; counting them all")),
+            Reply::Estimate(count) => print::note(&format!(
+                "about {count} sessions; computing the exact count"
+            )),
             Reply::Warning(what) => print::message(&format!("warning: {what}")),
             Reply::Failed(failure) => return Err(failure),
             Reply::Done => break,
@@ -204,11 +206,13 @@ async fn print_replies(
     } = action
         && listed == 0
     {
-        return Err(Failure::NotFound(format!("{user:?} has no session")));
+        return Err(Failure::NotFound(format!(
+            "no sessions found for user {user:?}"
+        )));
     }
     if action.limit(json) == Some(listed) {
         // A script that set no limit must learn of this one, too.
-        let cut = format!("the first {listed}: --limit 0 lists all");
+        let cut = format!("showing the first {listed}: use --limit 0 to list all");
         match action {
             Action::List { limit: None, .. } => print::message(&cut),
             _ => print::note(&cut),
@@ -268,8 +272,8 @@ impl Author {
 
         if kept < given {
             return Err(Failure::Refused(format!(
-                "the log keeps {kept} characters of who ends sessions and why, and these are \
-                 {given}: shorten --reason or --by"
+                "--by and --reason are too long: they total {given} characters, but the log keeps \
+                 {kept}"
             )));
         }
         Ok(())

@@ -59,7 +59,7 @@ impl<'a> Printer<'a> {
 
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         if self.is_first && !self.json && matches!(self.action, Action::List { .. }) {
-            note("there are no such sessions");
+            note("no matching sessions");
         }
         self.to.flush().map_err(|error| write_failure(&error))
     }
@@ -149,7 +149,7 @@ fn short(time: Duration) -> String {
 pub(super) fn write_failure(error: &io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::BrokenPipe => Failure::Unread,
-        _ => Failure::Store(format!("the output cannot be written: {error}")),
+        _ => Failure::Store(format!("failed to write the output: {error}")),
     }
 }
 

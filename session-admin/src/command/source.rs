@@ -37,8 +37,8 @@ pub(super) struct Replies {
     notice: Option<&'static str>,
 }
 
-const IN_MEMORY: &str = "these sessions are in the memory of the application. It can serve this command on a socket: see \
-                         `session_admin::AdminServer`, and pass --store app:PATH";
+const IN_MEMORY: &str = "these sessions are in the application's memory: have it open an admin \
+    socket with `session_admin::AdminServer`, and pass --store app:PATH";
 
 /// The forms that `--store` accepts, for error messages.
 const ACCEPTED: &str = "redis://host, rediss://host, redis-cluster://a,b, redis-sentinel://a,b/name, \
@@ -63,12 +63,12 @@ pub(super) fn check(url: &str) -> Result<(), Failure> {
         return Ok(());
     }
     if after_scheme(url, "app").is_some() {
-        let why = "app:PATH needs Unix sockets, which this system lacks";
+        let why = "app:PATH requires Unix sockets, which this platform does not support";
         return Err(Failure::Refused(why.to_owned()));
     }
 
     Err(Failure::Refused(format!(
-        "the store's URL does not begin with a known scheme. The accepted forms are {ACCEPTED}"
+        "the store URL has a missing or unknown scheme. The accepted forms are {ACCEPTED}"
     )))
 }
 
@@ -156,7 +156,9 @@ impl Source {
                     .map_err(|error| not_listening(path, &error))?;
                 tokio::spawn(async move {
                     let failed = relay(stream, &request, &replies).await.err();
-                    let why = failed.map_or("it stopped".to_owned(), |error| error.to_string());
+                    let why = failed.map_or("the connection was closed".to_owned(), |error| {
+                        error.to_string()
+                    });
                     let interrupted =
                         Failure::Store(format!("the application's reply was interrupted: {why}"));
                     // If the reply was complete, the command has stopped reading by now.
@@ -170,8 +172,8 @@ impl Source {
             Self::Store(_) => None,
             #[cfg(unix)]
             Self::Application(_) => Some(
-                "still waiting for the application, which is busy or frozen. Ctrl-C stops waiting, \
-                 but does not withdraw the request",
+                "still waiting for the application, which is busy or unresponsive. Ctrl-C stops \
+                 waiting, but does not cancel the request",
             ),
         };
         Ok(Replies {
@@ -197,7 +199,7 @@ impl Replies {
         let next = tokio::time::timeout(self.timeout, reply)
             .await
             .map_err(|_| Failure::Store("timed out waiting for a reply".to_owned()))?;
-        next.ok_or_else(|| Failure::Store("there is no reply".to_owned()))
+        next.ok_or_else(|| Failure::Store("no reply was received".to_owned()))
     }
 }
 
@@ -208,11 +210,11 @@ fn not_listening(path: &std::path::Path, error: &std::io::Error) -> Failure {
     let path = path.to_string_lossy();
     if path.contains('@') {
         return Failure::Store(format!(
-            "no application listens at this path: {error}. The URL of a store needs a scheme: \
-             {ACCEPTED}"
+            "no application is listening at this path: {error}. A store URL must start with a \
+             scheme: {ACCEPTED}"
         ));
     }
-    Failure::Store(format!("no application listens at {path}: {error}"))
+    Failure::Store(format!("no application is listening at {path}: {error}"))
 }
 
 /// Sends the request to an application, and passes its replies on.

@@ -49,7 +49,7 @@ async fn only_visitors_and_their_keys_are_spared() {
 
     run(&url, &["end", "--user", "alice", "--spare-visitors"]).assert_fails(2, "cannot be used");
     run(&url, &["end", "--spare-visitors", "--yes"]).assert_fails(2, "required");
-    run(&url, &["end", "--all", "--spare-visitors"]).assert_fails(2, "except those of visitors");
+    run(&url, &["end", "--all", "--spare-visitors"]).assert_fails(2, "except anonymous ones");
     run(&url, &["end", "--all", "--spare-visitors", "--yes"]).assert_prints("4 sessions ended\n");
 
     run(&url, &["count"]).assert_prints("7\n");
@@ -266,6 +266,6 @@ async fn ctrl_c_says_that_the_application_continues() {
         .unwrap();
 
     let message = errors.next_line().await.unwrap().unwrap();
-    assert!(message.contains("the application continues"), "{message}");
+    assert!(message.contains("is still ending sessions"), "{message}");
     assert_eq!(command.wait().await.unwrap().code(), Some(3));
 }

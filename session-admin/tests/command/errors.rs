@@ -12,22 +12,30 @@ use crate::support::{fill, run};
 fn usage_errors_say_how_to_correct_them() {
     let long = "x".repeat(200);
     for (store, arguments, expected) in [
-        ("app:/run/a.sock", &["migrate"][..], "nothing to migrate"),
-        ("sqlite:", &["count"], "names no file"),
+        (
+            "app:/run/a.sock",
+            &["migrate"][..],
+            "cannot migrate through",
+        ),
+        ("sqlite:", &["count"], "has no file path"),
         ("'MEMORY:'", &["count"], "app:PATH"),
         ("mysql://?timeout=2M", &["count"], "M means months"),
-        ("mysql://?timeout=2S", &["count"], "lower case"),
+        ("mysql://?timeout=2S", &["count"], "lowercase"),
         (
             "sqlite:/missing/a.db",
             &["migrate"],
-            "error: there is no folder /missing",
+            "error: the directory /missing does not exist",
         ),
         (
             "postgres:/x",
             &["count"],
-            "error: the URL does not begin with postgres://",
+            "error: the URL must start with postgres://",
         ),
-        ("mysql://", &["count"], "error: the URL names no database"),
+        (
+            "mysql://",
+            &["count"],
+            "error: the URL has no database name",
+        ),
         ("mongodb://me:hunter2@db/app", &["count"], "app:PATH"),
         ("sqlite:a.db", &["end"], "--user <NAME>|--all"),
         ("sqlite:a.db", &["end", "alice"], "sessions end --user"),

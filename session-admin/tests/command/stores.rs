@@ -29,7 +29,7 @@ fn a_migration_says_that_it_is_done_and_leaves_one_file() {
     let store = format!("sqlite:{}", folder.path().join("a.db").display());
     let migrated = run(&store, &["migrate"]);
     migrated.assert_prints("");
-    assert_eq!(migrated.stderr, "the store is ready for this release\n");
+    assert_eq!(migrated.stderr, "the store is up to date\n");
     assert_eq!(folder.path().read_dir().unwrap().count(), 1);
 }
 

@@ -121,7 +121,7 @@ pub(crate) fn try_all(store: &str) {
     run(store, &["end", "--user", "alice"]).assert_fails(2, "--yes");
     // An id that is given twice counts once.
     let unknown = "5ab63c9c7ab7b1b3c4a2a5e0e4a9d0f1";
-    run(store, &["end", id, unknown, id]).assert_fails(2, "This ends 2 sessions");
+    run(store, &["end", id, unknown, id]).assert_fails(2, "This will end 2 sessions");
     let ended = run(store, &["end", "--yes", id, unknown, id]);
     assert_eq!(ended.stdout, "1 session ended\n", "{}", ended.stderr);
     let warning = format!("warning: not found, or already ended: {unknown}\n");

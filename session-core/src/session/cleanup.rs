@@ -110,7 +110,7 @@ impl Sessions {
     async fn check_store(&self) {
         self.sync_clock().await;
         if let Err(error) = self.check_encryption().await {
-            tracing::debug!(%error, "the store's keys could not be read; trying again");
+            tracing::debug!(%error, "failed to read the store's encryption key list; retrying");
         }
         self.announce_adoption().await;
     }
@@ -125,7 +125,7 @@ impl Sessions {
 
         // A notice that cannot be read must not prevent the removal of expired sessions.
         if is_ready && let Err(error) = self.notify_at_home(self.take_notices()).await {
-            tracing::debug!(%error, "administrators' notices could not be read; trying again");
+            tracing::debug!(%error, "failed to read admin notices; retrying");
         }
 
         let outages = &self.shared.outages;
@@ -134,7 +134,7 @@ impl Sessions {
             Err(error) if is_ready => {
                 let report = outages.failed(Operation::Change, &error, now);
                 report.into_iter().for_each(OutageReport::write);
-                tracing::debug!(%error, "expired sessions could not be removed; trying again");
+                tracing::debug!(%error, "failed to remove expired sessions; retrying");
                 true
             }
             // The store is not ready, so this round counts neither way.

@@ -131,7 +131,12 @@ impl StoreClock {
         let was_skewed = self.is_skewed.swap(problem.is_some(), Ordering::Relaxed);
         match problem {
             Some(problem) if !was_skewed => tracing::warn!(target: TARGET, "{problem}"),
-            None if was_skewed => tracing::info!(target: TARGET, "the clocks agree again"),
+            None if was_skewed => {
+                tracing::info!(
+                    target: TARGET,
+                    "this machine's clock is back in sync with the store's"
+                )
+            }
             _ => {}
         }
     }
@@ -153,8 +158,8 @@ impl StoreClock {
 
         (skew >= MAX_SKEW).then(|| {
             format!(
-                "this machine's clock is {:.0} s {side} the store's, by which sessions and tokens \
-                 are judged: synchronise the two",
+                "this machine's clock is {:.0} s {side} the store's, which determines when \
+                 sessions and tokens expire: synchronise the clocks",
                 skew.as_secs_f64()
             )
         })
@@ -314,7 +319,7 @@ impl Sessions {
         let query = Deadline::after(timeout).within(metadata::ticket(store, &subject));
         let ticket = query.await.unwrap_or_else(|| {
             Err(StoreError::new(store.facts().name, ErrorKind::Unavailable)
-                .because("the store did not report its time within the timeout"))
+                .because("timed out reading the store's clock"))
         });
         if ticket.is_err() {
             clock.failures.fetch_add(1, Ordering::Relaxed);

@@ -11,10 +11,10 @@ use crate::store::StoreError;
 #[non_exhaustive]
 pub enum SessionError {
     /// The store failed. This does not mean that the session is gone: nothing is known about it.
-    #[error("the session's store failed")]
+    #[error("the session store failed")]
     Store(#[source] Arc<StoreError>),
     /// The entry does not hold the requested type. The session itself is intact.
-    #[error("the entry {name:?} does not hold the expected type")]
+    #[error("the entry {name:?} cannot be deserialized as the requested type")]
     Decode {
         /// The entry's name.
         name: String,
@@ -22,7 +22,7 @@ pub enum SessionError {
         source: Arc<serde_json::Error>,
     },
     /// The value cannot be written as JSON.
-    #[error("the value for the entry {name:?} cannot be written as JSON")]
+    #[error("the value for the entry {name:?} cannot be serialized as JSON")]
     Encode {
         /// The entry's name.
         name: String,
@@ -41,7 +41,7 @@ pub enum SessionError {
     TooLarge(#[from] TooLarge),
     /// The presented cookie was replaced by a newer one less than a minute ago. Signing in and
     /// signing out still work.
-    #[error("a newer cookie has replaced the presented one")]
+    #[error("the session cookie has been replaced by a newer one")]
     Superseded,
     /// The session ended while this request was in progress.
     #[error("the session has ended")]
@@ -49,32 +49,32 @@ pub enum SessionError {
     /// The response is already on its way: it is too late for a change that needs a cookie or waits
     /// for the commit.
     #[error(
-        "the session was already committed: the response is on its way. In a WebSocket or a \
-         stream, write with `update`"
+        "the session was already committed with the response headers: in a WebSocket or a stream, \
+         write with `update`"
     )]
     Committed,
     /// Other requests kept changing the session, or its cookie was already renewed.
-    #[error("other requests kept changing the session")]
+    #[error("the session was modified concurrently by other requests")]
     Conflict,
     /// Nobody is signed in.
-    #[error("nobody is signed in")]
+    #[error("not signed in")]
     NotSignedIn,
     /// The user is being [impersonated](crate::SessionHandle::act_as), and an impersonator may not
     /// do this.
-    #[error("an impersonator may not do this")]
+    #[error("this action is not allowed while impersonating a user")]
     #[doc(alias = "Impersonating")]
     Acting,
     /// The code for a web view was used before or is too old, or the session that issued it has
     /// ended.
-    #[error("the code for a web view is not valid")]
+    #[error("the web view code is invalid or has expired")]
     InvalidCode,
     /// A refresh token was presented that was exchanged before. It may have been stolen, so the
     /// session was ended.
-    #[error("a refresh token was used again, so its session was ended")]
+    #[error("refresh token reuse detected: the session was ended")]
     Reused,
     /// CSRF protection refused the request: nothing shows that it comes from the application's own
     /// pages.
-    #[error("nothing shows that the request comes from the application's own pages: {detail}")]
+    #[error("CSRF check failed: {detail}")]
     #[doc(alias = "CSRF")]
     CrossOrigin {
         /// The header that is missing or names another origin, and the option for this case.
@@ -82,34 +82,34 @@ pub enum SessionError {
     },
     /// The form was made for another user, who was signed in before the current one. Or a
     /// concurrent call of the same request has signed somebody else in.
-    #[error("somebody else has signed in since the page was made")]
+    #[error("a different user has signed in since the page was loaded")]
     AnotherUser,
     /// The ticket is too old, or the user has been signed out since the sign-in began, is banned,
     /// or has another password by now.
     #[error("the sign-in was revoked")]
     Revoked,
     /// The subject has reached its limit of concurrent sessions.
-    #[error("the subject has reached its limit of sessions")]
+    #[error("the user has reached the limit of concurrent sessions")]
     LimitReached,
     /// No sign-in is pending: it took too long, or was cancelled.
     #[error("the sign-in has expired")]
     SignInExpired,
     /// The pending sign-in has no attempt left.
-    #[error("the sign-in has no attempt left")]
+    #[error("too many sign-in attempts")]
     TooManyAttempts,
     /// The application's [`Users`](crate::Users) failed, or the session is changing its password at
     /// this moment. Nobody was signed out, and a retry may succeed.
-    #[error("the user could not be loaded or saved")]
+    #[error("failed to load or save the user")]
     Users(#[source] Arc<dyn std::error::Error + Send + Sync>),
     /// The user to be impersonated is banned or deleted.
     #[error("the impersonated user is banned or deleted")]
     UnknownUser,
     /// The call renews the cookie, and the request has an access token instead.
-    #[error("a request with an access token has no cookie to renew")]
+    #[error("cannot renew the cookie: the request is authenticated with an access token")]
     NoCookie,
     /// The session is bound to its device, which has not proved its key yet. Nobody is signed out:
     /// the browser can try again.
-    #[error("the device has not proved the session's key yet")]
+    #[error("the device has not yet proved possession of the session's key")]
     Unproven,
     /// Another request's [refresh](crate::SessionHandle::refresh_once) of the entry has failed, or
     /// the refresh takes too long. The entry is unchanged.
@@ -126,7 +126,7 @@ pub enum SessionError {
     AlreadySignedIn,
     /// The [one-time link](crate::Sessions::issue_link) is unknown, spent, expired or for another
     /// purpose, or its user is banned or has another stamp or address by now.
-    #[error("the link is not valid")]
+    #[error("the link is invalid or has expired")]
     InvalidLink,
 }
 

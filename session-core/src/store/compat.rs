@@ -11,7 +11,7 @@ use crate::time::Timestamp;
 /// The instants of a record that depend on the time at which it was changed.
 ///
 /// The first release let a server correct them by its own clock.
-#[deprecated = "a record is made with the right times"]
+#[deprecated = "no longer needed: a record's timestamps need no correction"]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServerInstants(u16);
 
@@ -83,7 +83,7 @@ impl Record {
 
     /// Moves the instants in `stamped` by `delta` milliseconds.
     #[must_use]
-    #[deprecated = "a record is made with the right times"]
+    #[deprecated = "no longer needed: a record's timestamps need no correction"]
     pub fn shifted(self, stamped: ServerInstants, delta: i64) -> Self {
         let mut bytes = self.as_bytes().to_vec();
         for offset in stamped.offsets() {
@@ -288,7 +288,7 @@ pub mod sign_in {
 
     fn overtaken<S: SessionStore>(store: &S) -> StoreError {
         StoreError::new(store.facts().name, ErrorKind::Unavailable)
-            .because("other sign-ins kept changing the sessions of this subject")
+            .because("too many concurrent sign-ins for this user")
     }
 
     /// [`SignInSteps::look`] for the stores of this project.

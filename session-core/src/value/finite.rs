@@ -48,7 +48,7 @@ impl Serializer for Check {
 
     fn serialize_f64(self, number: f64) -> Result<(), Error> {
         if !number.is_finite() {
-            return Err(Error::custom("JSON has no number that is infinite or NaN"));
+            return Err(Error::custom("JSON cannot represent NaN or infinity"));
         }
         Ok(())
     }

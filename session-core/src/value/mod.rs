@@ -50,7 +50,7 @@ impl JsonText {
         let text = text.as_ref();
         serde_json::from_str::<IgnoredAny>(text)?;
         if depth(text) > MAX_DEPTH {
-            return Err(serde::de::Error::custom("nested more than 127 deep"));
+            return Err(serde::de::Error::custom("JSON nesting exceeds 127 levels"));
         }
         Ok(Self(text.into()))
     }

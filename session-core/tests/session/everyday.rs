@@ -370,6 +370,6 @@ fn an_error_of_a_store_that_main_returns_is_a_sentence() {
     let error = StoreError::new("redis", ErrorKind::Config).because("no host");
     assert_eq!(
         format!("{error:?}"),
-        "redis store: configuration refused: no host"
+        "redis store: configuration error: no host"
     );
 }

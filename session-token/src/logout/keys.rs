@@ -101,13 +101,13 @@ impl Keys {
             let fetching = home.run(TIMEOUT / 3, async move { fetch().await });
             let document = match tokio::time::timeout(TIMEOUT, fetching).await {
                 Ok(Some(document)) => document,
-                Ok(None) => Err("the fetch was interrupted".to_owned()),
-                Err(_) => Err(format!("timeout after {TIMEOUT:?}")),
+                Ok(None) => Err("the request for the keys was interrupted".to_owned()),
+                Err(_) => Err(format!("timed out after {TIMEOUT:?}")),
             };
 
             let replace = |text: String| keys.replace(&text).map_err(|error| error.to_string());
             if let Err(error) = document.and_then(replace) {
-                tracing::warn!(%issuer, ?error, "the identity provider's keys could not be fetched");
+                tracing::warn!(%issuer, ?error, "failed to fetch the identity provider's keys");
             }
             drop(running);
         });

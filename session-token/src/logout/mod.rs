@@ -121,7 +121,7 @@ impl IdentityProvider {
     #[doc(alias = "back-channel logout")]
     pub async fn answer_logout(&self, sessions: &Sessions, form: &[u8]) -> FormAnswer {
         let Ok(Some(token)) = only(form, "logout_token") else {
-            return self.refuse("the form has no `logout_token`, or several");
+            return self.refuse("the form must contain exactly one `logout_token`");
         };
 
         let synced = sessions.sync_after_suspend(Duration::ZERO).await;
@@ -136,13 +136,13 @@ impl IdentityProvider {
                 .sign_out(sessions, &token)
                 .await
                 .unwrap_or_else(|error| {
-                    tracing::warn!(issuer = %self.issuer, %error, "a logout failed");
+                    tracing::warn!(issuer = %self.issuer, %error, "back-channel logout failed");
                     FormAnswer::unavailable(Duration::from_secs(1))
                 }),
             // After a suspend, a good token can seem to come from the future.
             Err(refusal) if refusal.may_be_new_key || synced.is_err() => {
                 let reason = refusal.reason;
-                tracing::warn!(issuer = %self.issuer, %reason, "a logout token could not be checked");
+                tracing::warn!(issuer = %self.issuer, %reason, "could not verify a logout token");
                 FormAnswer::unavailable(FETCH_INTERVAL)
             }
             Err(refusal) => self.refuse(&refusal.reason),
@@ -156,7 +156,7 @@ impl IdentityProvider {
     ) -> Result<FormAnswer, SessionError> {
         let id = format!("logout {} {}", self.issuer, token.id);
         if sessions.was_used(&id).await? {
-            return Ok(self.refuse("it was used before"));
+            return Ok(self.refuse("the token was already used"));
         }
 
         let ended = sessions.sign_out_by_provider(&token.session).await?;
@@ -176,7 +176,7 @@ impl IdentityProvider {
     }
 
     fn refuse(&self, reason: &str) -> FormAnswer {
-        tracing::warn!(issuer = %self.issuer, %reason, "a logout token was refused");
+        tracing::warn!(issuer = %self.issuer, %reason, "rejected a logout token");
         FormAnswer::refused("invalid_request")
     }
 }

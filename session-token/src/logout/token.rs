@@ -63,8 +63,9 @@ impl From<InvalidToken> for Refusal {
 pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u8>, Refusal> {
     let refused = |reason: String| Refusal::new(InvalidToken::Header, reason);
     let parts = Compact::split(token)?;
-    let header = Header::read(parts.header)
-        .map_err(|kind| Refusal::new(kind, "the header is malformed, or has `crit` or `b64`"))?;
+    let header = Header::read(parts.header).map_err(|kind| {
+        Refusal::new(kind, "the header is malformed, or contains `crit` or `b64`")
+    })?;
 
     if !header.is_of_logout_token() {
         let kind = for_log(header.kind.as_deref().unwrap_or_default());
@@ -91,11 +92,13 @@ pub(super) fn signed_payload(token: &str, keys: &[VerifyingKey]) -> Result<Vec<u
     let reason = match header.key_id.as_deref().map(for_log) {
         // The key is known, so fetching newer ones would not help.
         Some(id) if kind == InvalidToken::Signature => {
-            let reason = format!("the signature is not that of the key with `kid` {id}");
+            let reason = format!("the signature does not match the key with `kid` {id}");
             return Err(Refusal::new(kind, reason));
         }
         Some(id) => format!("no known key has `kid` {id} and `alg` {algorithm}"),
-        None => format!("it has no `kid`, and no known key with `alg` {algorithm} signed it"),
+        None => format!(
+            "the token has no `kid`, and its signature matches no known key with `alg` {algorithm}"
+        ),
     };
     Err(Refusal {
         kind,
@@ -143,7 +146,7 @@ impl LogoutToken {
         now: Timestamp,
     ) -> Result<Self, Refusal> {
         let Object(claims): Object<Claims<'_>> = serde_json::from_slice(payload)
-            .map_err(|_| bad_claims("the claims are not a JSON object, or one appears twice"))?;
+            .map_err(|_| bad_claims("the claims are not a JSON object, or contain a duplicate"))?;
 
         let sender: String = claims.iss.required("iss")?;
         if sender != issuer {
@@ -152,19 +155,17 @@ impl LogoutToken {
         }
         if !claims.aud.required::<Audience<'_>>("aud")?.has(client) {
             let audience = for_log(claims.aud.0.map_or("", RawValue::get));
-            let reason = format!("`aud` is {audience}, which does not name {client:?}");
+            let reason = format!("`aud` is {audience}, which does not include {client:?}");
             return Err(Refusal::new(InvalidToken::Audience, reason));
         }
 
         // These two keep an ID token from being taken for a logout token.
         if claims.nonce.0.is_some() {
-            return Err(bad_claims(
-                "it has a `nonce`, which a logout token must not have",
-            ));
+            return Err(bad_claims("a logout token must not contain a `nonce`"));
         }
         if claims.events.required::<Object<Events>>("events").is_err() {
             return Err(bad_claims(
-                "`events` is missing, or names no back-channel logout",
+                "`events` is missing, or has no back-channel logout event",
             ));
         }
 
@@ -175,7 +176,7 @@ impl LogoutToken {
         let sub: Option<String> = claims.sub.optional("sub")?;
         let sid: Option<String> = claims.sid.optional("sid")?;
         if sub.is_none() && sid.is_none() {
-            return Err(bad_claims("it has neither `sub` nor `sid`"));
+            return Err(bad_claims("the token has neither `sub` nor `sid`"));
         }
 
         let expires_at = claims.check_lifetime(now)?;
@@ -198,7 +199,10 @@ impl Claims<'_> {
         };
 
         if now >= expires_at + CLOCK_SKEW {
-            let reason = format!("it expired {} s ago", now.since(expires_at).as_secs());
+            let reason = format!(
+                "the token expired {} s ago",
+                now.since(expires_at).as_secs()
+            );
             return Err(Refusal::new(InvalidToken::Expired, reason));
         }
 

@@ -99,7 +99,7 @@ impl Briefing {
 
         let mut present = Vec::new();
         for _ in 0..reader.len()? {
-            let invalid = WireError::Invalid("an invalid node");
+            let invalid = WireError::Invalid("an invalid node name");
             let node = NodeName::new(reader.text()?).ok_or(invalid)?;
             let incarnation = reader.fixed()?;
             let started_at = reader.instant()?;

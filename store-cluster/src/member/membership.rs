@@ -179,7 +179,7 @@ impl Membership {
         for (peer, presence) in changes {
             if presence == Presence::Down {
                 // This deserves no warning: the protocol will report it as up in a moment.
-                tracing::info!(?peer, "found a node");
+                tracing::info!(?peer, "discovered a node");
                 (self.on_change)(&peer, presence);
             } else {
                 self.report(vec![(peer, presence)]);
@@ -194,7 +194,7 @@ impl Membership {
     fn warn_if_still_down(&self, peer: &Peer) {
         let presence = self.roster.lock().presence(peer);
         if presence == Presence::Down {
-            tracing::warn!(?peer, ?presence, "the state of a node has changed");
+            tracing::warn!(?peer, ?presence, "node state changed");
         }
     }
 
@@ -294,7 +294,8 @@ impl Membership {
         if size > MANY_NODES && self.size <= MANY_NODES {
             tracing::warn!(
                 size,
-                "the cluster has many nodes: each holds every session and applies every change"
+                "the cluster is large: every node stores all sessions and applies all writes, so \
+                 more nodes add no capacity"
             );
         }
 
@@ -310,7 +311,7 @@ impl Membership {
 
     fn report(&self, changes: Vec<Change>) {
         for (peer, presence) in changes {
-            tracing::info!(?peer, ?presence, "the state of a node has changed");
+            tracing::info!(?peer, ?presence, "node state changed");
             (self.on_change)(&peer, presence);
             if presence == Presence::Down && !self.has_left {
                 self.warnings.push(sleep(WARN_AFTER).map(|()| peer).boxed());

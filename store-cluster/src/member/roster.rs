@@ -380,7 +380,11 @@ impl Roster {
         let mut changes = vec![(peer.clone(), presence)];
         if let Some(displaced) = self.displaced_by(peer).cloned() {
             if displaced.node != peer.node {
-                tracing::warn!(peer = ?displaced, "forgot the node that was lost longest, to make room for another");
+                tracing::warn!(
+                    peer = ?displaced,
+                    "the member list is full: removed the node that has been unreachable the \
+                     longest"
+                );
             }
             self.barred.insert(&displaced);
             changes.extend(self.mark_gone());

@@ -63,7 +63,7 @@ impl Seeds {
             parsed.names.push(seed.into());
         }
 
-        let unknown = Err("it is being resolved".to_owned());
+        let unknown = Err("DNS resolution is in progress".to_owned());
         parsed.resolutions = Mutex::new(vec![unknown; parsed.names.len()]);
         Some(parsed)
     }
@@ -147,7 +147,7 @@ impl Seeds {
                 if let Some(error) = &problem
                     && problem != *logged
                 {
-                    tracing::warn!(%name, %error, "cannot resolve a seed");
+                    tracing::warn!(%name, %error, "failed to resolve a seed");
                 }
                 *logged = problem;
 
@@ -190,7 +190,7 @@ async fn resolve(name: &str) -> Resolution {
 
     match timeout(RESOLVE_TIMEOUT, lookup).await {
         Ok(resolution) => resolution.unwrap_or_else(|error| Err(error.to_string())),
-        Err(_) => Err("the DNS does not answer".to_owned()),
+        Err(_) => Err("the DNS lookup timed out".to_owned()),
     }
 }
 

@@ -36,7 +36,7 @@ pub(super) async fn run(mesh: &Arc<Mesh>, mut listener: Listener, handler: &Arc<
         let (tcp, addr) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!(%error, "cannot accept connections");
+                tracing::warn!(%error, "failed to accept a connection");
                 sleep(ACCEPT_RETRY).await;
                 continue;
             }
@@ -148,7 +148,7 @@ async fn secure(mesh: &Mesh, tcp: Stream, addr: SocketAddr) -> Option<Stream> {
             // It is normal for a peer to hang up: it is stopping, or the node that it was dialling
             // has left.
             if ![UnexpectedEof, ConnectionReset, BrokenPipe].contains(&error.kind()) {
-                let reason = format_args!("it has no valid certificate: {error}");
+                let reason = format_args!("the peer has no valid certificate: {error}");
                 mesh.refusal_log.log(addr, reason);
             }
             None

@@ -34,9 +34,9 @@ pub(crate) struct Counters(Mutex<RefusalCounts>);
 /// The reason why a frame of a member is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FrameRejected {
-    #[error("the frame cannot be decoded")]
+    #[error("malformed frame")]
     Malformed,
-    #[error("the frame was received before")]
+    #[error("duplicate frame")]
     Repeated,
 }
 

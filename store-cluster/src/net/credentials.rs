@@ -137,7 +137,7 @@ pub(crate) enum Unusable {
     Pem(&'static str),
     #[error("the certificates cannot be used")]
     Tls(#[from] rustls::Error),
-    #[error("the authority's certificate cannot be used")]
+    #[error("the CA certificate cannot be used")]
     Authority(#[from] rustls::server::VerifierBuilderError),
 }
 
@@ -156,19 +156,19 @@ pub(crate) struct Tls {
 impl Tls {
     fn new(bundle: &Bundle<Arc<[u8]>>, name: &ServerName<'static>) -> Result<Self, Unusable> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates("authority's certificate", &bundle.authority)? {
+        for certificate in certificates("CA certificate", &bundle.authority)? {
             roots.add(certificate)?;
         }
         let roots = Arc::new(roots);
 
-        let chain = certificates("node's chain", &bundle.chain)?;
+        let chain = certificates("node certificate chain", &bundle.chain)?;
         // Other nodes would refuse a certificate for another name. Fail here instead, where the
         // operator sees the reason.
         if let Some(certificate) = chain.first() {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
         let key = PrivateKeyDer::from_pem_slice(&decode(&bundle.key))
-            .map_err(|_| Unusable::Pem("node's key"))?;
+            .map_err(|_| Unusable::Pem("node key"))?;
 
         // Use the provider of the process if the application has installed one.
         let provider = CryptoProvider::get_default()
@@ -234,7 +234,7 @@ fn expiry(
     chain: &[CertificateDer<'_>],
 ) -> Result<Timestamp, Unusable> {
     let Some((own, others)) = chain.split_first() else {
-        return Err(Unusable::Empty("node's chain"));
+        return Err(Unusable::Empty("node certificate chain"));
     };
 
     // Verify in the far future, then go back to each reported expiry until the chain is valid.
@@ -318,7 +318,10 @@ impl Reloading {
                     // The words of a failed start, which include the causes.
                     let error = config(error).in_words();
                     if logged.as_ref() != Some(&error) {
-                        tracing::error!(%error, "cannot load the new certificates, keeping the previous ones");
+                        tracing::error!(
+                            %error,
+                            "failed to load the new certificates; keeping the previous ones"
+                        );
                         logged = Some(error);
                     }
                 }

@@ -83,7 +83,7 @@ impl Link {
             let is_clock_skew = error.refusal() == Some(Refusal::Clock);
             *self.clock_warning.lock() = is_clock_skew.then(|| {
                 let addr = self.addr;
-                format!("the node at {addr} is not linked: {}", Refusal::Clock)
+                format!("cannot connect to the node at {addr}: {}", Refusal::Clock)
             });
         }
     }
@@ -99,9 +99,9 @@ impl Link {
         }
 
         if error.is_shutdown() {
-            tracing::info!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
+            tracing::info!(addr = %self.addr, ?channel, %reason, "failed to connect to a node");
         } else {
-            tracing::warn!(addr = %self.addr, ?channel, %reason, "cannot connect to a node");
+            tracing::warn!(addr = %self.addr, ?channel, %reason, "failed to connect to a node");
         }
         *logged = Some(reason);
     }
@@ -218,13 +218,13 @@ enum ConnectError {
     /// The TCP connection was established, and failed during TLS or the handshake.
     #[error("{0}")]
     Io(#[from] io::Error),
-    #[error("the node does not answer in time")]
+    #[error("the node did not respond in time")]
     Timeout(#[from] tokio::time::error::Elapsed),
-    #[error("the node refuses this one: {0}")]
+    #[error("the peer rejected the handshake: {0}")]
     RefusedByPeer(Refusal),
-    #[error("this node refuses the other: {0}")]
+    #[error("this node rejected the peer's handshake: {0}")]
     RefusedPeer(Refusal),
-    #[error("this node has corrected its start time during the handshake")]
+    #[error("this node's start time was corrected during the handshake")]
     Outdated,
 }
 

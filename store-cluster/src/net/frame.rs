@@ -66,7 +66,7 @@ impl Frame {
 
 /// A length outside the limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a frame of {0} bytes exceeds the limit")]
+#[error("a frame of {0} bytes exceeds the size limit")]
 pub(crate) struct Oversized(pub(crate) usize);
 
 /// Appends a frame of the mesh.

@@ -70,30 +70,31 @@ pub(crate) struct Handshake {
 /// The reason why a node refuses another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("it does not speak this protocol")]
+    #[error("protocol mismatch")]
     Malformed,
-    #[error("it belongs to another cluster")]
+    #[error("the nodes belong to different clusters")]
     Cluster,
-    #[error("the two nodes support no common version of the wire format")]
+    #[error("the nodes have no protocol version in common")]
     Version,
     #[error("its clock differs by more than `max_skew`")]
     Clock,
-    #[error("its `sharding` differs")]
+    #[error("the nodes have different `sharding` settings")]
     Sharding,
-    #[error("its `ticket_lifetime` differs")]
+    #[error("the nodes have different `ticket_lifetime` settings")]
     TicketLifetime,
-    #[error("its `max_skew` differs")]
+    #[error("the nodes have different `max_skew` settings")]
     MaxSkew,
-    #[error("it is the same node")]
+    #[error("the node connected to itself")]
     SameNode,
     #[error(
-        "it was forgotten, or replaced by a later start of a node with the same name, and must be restarted"
+        "the node was removed from the cluster, or replaced by a newer instance with the same \
+         name, and must be restarted"
     )]
     Retired,
-    #[error("there are too many nodes or connections")]
+    #[error("too many nodes or connections")]
     TooMany,
     /// The code of a later release, whose nodes may hold sessions.
-    #[error("only a later release knows the reason, number {0}")]
+    #[error("unknown reason code {0} from a newer release")]
     Later(u8),
 }
 

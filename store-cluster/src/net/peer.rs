@@ -43,7 +43,7 @@ impl Serialize for NodeName {
 impl<'de> Deserialize<'de> for NodeName {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let name = <&str>::deserialize(deserializer)?;
-        Self::new(name).ok_or_else(|| serde::de::Error::custom("invalid name of a node"))
+        Self::new(name).ok_or_else(|| serde::de::Error::custom("invalid node name"))
     }
 }
 

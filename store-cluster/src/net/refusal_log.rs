@@ -26,7 +26,7 @@ impl RefusalLog {
     /// Logs a refused connection, or counts it if the limit is reached.
     pub(super) fn log(&self, addr: SocketAddr, reason: impl Display) {
         if let Some(skipped) = self.throttle.admit(self.uptime.read()) {
-            tracing::warn!(%addr, %reason, skipped, "refused a connection");
+            tracing::warn!(%addr, %reason, skipped, "rejected a connection");
         }
     }
 }

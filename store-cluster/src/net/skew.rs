@@ -32,7 +32,7 @@ impl Skew {
         // Round to the nearest second.
         let seconds = (ahead.unsigned_abs() + 500) / 1_000;
         Some(if ahead < 0 {
-            format!("{seconds} s behind this node's, unless overload delays its messages")
+            format!("{seconds} s behind this node's (or overload is delaying its messages)")
         } else {
             format!("{seconds} s ahead of this node's")
         })
@@ -59,7 +59,7 @@ mod tests {
         let behind = after(&[0, -4_010, -9_000, -4_020]);
         assert_eq!(
             behind.unwrap(),
-            "4 s behind this node's, unless overload delays its messages"
+            "4 s behind this node's (or overload is delaying its messages)"
         );
 
         // Too small, too few pings, one ping on time, and a clock that was corrected.

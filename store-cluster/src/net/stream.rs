@@ -162,7 +162,7 @@ pub(crate) async fn accept(tcp: Stream, security: &Security) -> io::Result<Strea
             if !tls.admit(stream.get_ref().1.peer_certificates()) {
                 return Err(io::Error::new(
                     io::ErrorKind::PermissionDenied,
-                    "the certificate is not issued for the cluster's name",
+                    "the certificate is not valid for the cluster name",
                 ));
             }
             Ok(Box::new(stream))

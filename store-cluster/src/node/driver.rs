@@ -155,14 +155,14 @@ impl Node {
             Effect::EndedByLimit { id, subject } => log::ended_by_limit(id, &subject),
             Effect::Alarm(Alarm::Diverged { peer }) => tracing::error!(
                 ?peer,
-                "this node and a peer hold different sessions after the same changes: if one of \
-                 the two has returned after it was given up, restart it; otherwise restart either, \
-                 and please report this bug"
+                "this node and a peer hold different sessions after applying the same changes: if \
+                 one of them rejoined after being dropped from the cluster, restart it; otherwise \
+                 restart either one, and please report this bug"
             ),
             Effect::Alarm(Alarm::UnknownOperations { peer }) => tracing::error!(
                 ?peer,
-                "a peer acknowledges changes that this node never made: check that no two nodes share \
-                 an identity"
+                "a peer acknowledged changes that this node never made: check that no two nodes \
+                 share an identity"
             ),
             // Performed in `step`.
             Effect::Feed(_) | Effect::MembersChanged => {}
@@ -281,7 +281,8 @@ fn warn_nearly_full(replica: &Replica) {
     tracing::warn!(
         ?usage,
         max_bytes,
-        "the memory for sessions is nearly used up: from four fifths on, anonymous visitors are refused"
+        "session memory is nearly full: above 80%, new anonymous sessions are rejected. Raise \
+         `max_bytes` (`memory=` in the URL)"
     );
 }
 
@@ -344,7 +345,11 @@ impl MeshHandler for Node {
         }
         if !self.is_retired.swap(true, Ordering::Relaxed) {
             let reason = Obstacle::Retired;
-            tracing::error!(node = ?self.mesh.local.peer, %reason, "this node stops serving");
+            tracing::error!(
+                node = ?self.mesh.local.peer,
+                %reason,
+                "this node has stopped serving requests"
+            );
         }
     }
 
@@ -394,7 +399,7 @@ impl MeshHandler for Node {
         });
 
         received.map_err(|error| {
-            tracing::debug!(?peer, %error, kind, version, "refused a frame");
+            tracing::debug!(?peer, %error, kind, version, "rejected a frame");
             match error {
                 FrameError::Malformed(_) => FrameRejected::Malformed,
                 FrameError::Repeated => FrameRejected::Repeated,

@@ -119,9 +119,9 @@ impl Node {
 
         for (peer, presence) in changes {
             if presence == Presence::Gone {
-                tracing::info!(?peer, ?presence, "the state of a node has changed");
+                tracing::info!(?peer, ?presence, "node state changed");
             } else {
-                tracing::info!(?peer, "heard of a node");
+                tracing::info!(?peer, "learned of a node from a peer");
             }
         }
         Ok(())

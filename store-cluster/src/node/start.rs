@@ -35,7 +35,7 @@ pub enum Obstacle {
     Copying,
     /// It is looking for other nodes, for the time of
     /// [`bootstrap_wait`](crate::ClusterStoreBuilder::bootstrap_wait).
-    #[error("this node is still looking for others")]
+    #[error("this node is still discovering other nodes")]
     Looking,
     /// A seed does not say whether it holds sessions. The node waits for its answer, unless it
     /// [expects](crate::ClusterStoreBuilder::expected_nodes) fewer nodes than there are seeds. Or a
@@ -50,12 +50,12 @@ pub enum Obstacle {
     /// The other nodes refuse this one for ever. A later start of a node with the same name has
     /// replaced it, or an operator has [forgotten](crate::ClusterStore::forget) it.
     #[error(
-        "the other nodes have forgotten this one, or a later start of a node with the same name has replaced it: \
-         restart it, and give each node a name of its own"
+        "this node was removed from the cluster, or replaced by a newer instance with the same \
+         name: restart it, and give each node a unique name"
     )]
     Retired,
     /// Too few nodes are together to start an empty cluster.
-    #[error("{found} of {expected} expected nodes are here, and none has any sessions")]
+    #[error("only {found} of {expected} expected nodes have joined, and none has any sessions")]
     Nodes {
         /// The number of nodes that have found each other, this one included.
         found: usize,
@@ -133,8 +133,7 @@ impl Node {
                 // A name can resolve to both IPv4 and IPv6, and this machine may route only one.
                 _ if addr.is_ipv4() != own.is_ipv4() => may_be_more = true,
                 _ => {
-                    let problem =
-                        problem.unwrap_or_else(|| "it has not been contacted yet".to_owned());
+                    let problem = problem.unwrap_or_else(|| "not contacted yet".to_owned());
                     silent.push((addr.to_string(), problem));
                 }
             }
@@ -155,8 +154,9 @@ impl Node {
             obstacles.push(Obstacle::Seed {
                 seed: caller.to_string(),
                 reason:
-                    "it calls this node by its name, but no seed leads to it: add it to the seeds, \
-                         or if it belongs to another cluster, make that one forget this name"
+                    "it lists this node as a member, but is not reachable through any seed: add \
+                     it to the seeds or, if it belongs to another cluster, run `sessions forget` \
+                     there with this node's name"
                         .to_owned(),
             });
         }

@@ -94,12 +94,13 @@ impl Node {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         if self.is_isolated() {
-            let warning =
-                "this node receives changes from no other, and may serve sessions that have ended";
+            let warning = "this node receives changes from no other node, and may serve sessions \
+                that have ended";
             warnings.push(warning.to_owned());
         }
         if self.clock_jump().is_some() {
-            let warning = "this node's clock has jumped ahead: expired sessions are kept until all nodes agree with it";
+            let warning = "this node's clock has jumped ahead: expired sessions are not deleted \
+                until all nodes' clocks agree";
             warnings.push(warning.to_owned());
         }
 
@@ -116,9 +117,11 @@ impl Node {
             } else if !member?.is_stalled() {
                 return None;
             } else if presence == Presence::Up {
-                "is alive, but its changes do not arrive directly: check the network between the two"
+                "is alive, but its changes are not reaching this node directly: check the network \
+                 between the two nodes"
             } else {
-                "is unreachable, and had no working link before: check the network between the two"
+                "is unreachable, and its replication link was already down: check the network \
+                 between the two nodes"
             };
             Some(format!("node {} {problem}", peer.node))
         };
@@ -136,7 +139,7 @@ impl Node {
                 tracing::warn!("{warning}");
             }
             for warning in logged.iter().filter(|warning| !warnings.contains(warning)) {
-                tracing::info!("no longer so: {warning}");
+                tracing::info!("resolved: {warning}");
             }
             logged = warnings;
         }

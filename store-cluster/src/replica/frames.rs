@@ -23,7 +23,7 @@ pub(crate) enum FrameError {
     #[error(transparent)]
     Malformed(#[from] WireError),
     /// The frame, or a later one, was accepted before.
-    #[error("the frame was received before")]
+    #[error("duplicate frame")]
     Repeated,
 }
 
@@ -52,7 +52,7 @@ impl Replica {
 
         // Everything is checked before anything changes: a frame counts whole or not at all.
         if version != link.protocol.version {
-            return Err(WireError::Invalid("a version that was not agreed on").into());
+            return Err(WireError::Invalid("a protocol version that was not negotiated").into());
         }
         let Some((number, message)) = Message::read(kind, body)? else {
             return Ok(());
@@ -60,7 +60,7 @@ impl Replica {
         // Such a stamp could push this node's hybrid clock to its maximum, where later changes no
         // longer win over earlier ones.
         if message.latest() > HybridClock::latest(now.wall) {
-            return Err(WireError::Invalid("a time that is far ahead").into());
+            return Err(WireError::Invalid("a timestamp too far in the future").into());
         }
         // The numbering continues across reconnections, so an old frame cannot be replayed.
         if number <= member.received {

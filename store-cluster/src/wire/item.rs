@@ -82,7 +82,7 @@ fn read_item(reader: &mut Reader<'_>) -> Result<Item, WireError> {
             let revokes = Revokes(reader.versions()?);
             Ok(Item::Fence(subject, Fence { revokes, until }))
         }
-        _ => Err(WireError::Invalid("an unknown kind of item")),
+        _ => Err(WireError::Invalid("an unknown item type")),
     }
 }
 
@@ -106,7 +106,7 @@ fn read_state(reader: &mut Reader<'_>) -> Result<State, WireError> {
             is_replaced: kind == REPLACED,
         })),
         LIVE => Ok(State::Live(Box::new(read_live(reader)?))),
-        _ => Err(WireError::Invalid("an unknown state of a session")),
+        _ => Err(WireError::Invalid("an unknown session state")),
     }
 }
 
@@ -195,10 +195,10 @@ fn read_field(live: &mut Live, field: u8, reader: &mut Reader<'_>) -> Result<(),
         field::ENTRY => {
             let stamp = reader.stamp()?;
             let name = EntryName::new(reader.text()?)
-                .map_err(|_| WireError::Invalid("an invalid name of an entry"))?;
+                .map_err(|_| WireError::Invalid("an invalid entry name"))?;
             let is_present = reader.flag()?;
             let text = str::from_utf8(reader.rest())
-                .map_err(|_| WireError::Invalid("an entry that is not UTF-8"))?;
+                .map_err(|_| WireError::Invalid("an entry with invalid UTF-8"))?;
             let value = is_present.then(|| text.into());
             live.entries.insert(name, Register { stamp, value });
         }
@@ -215,7 +215,7 @@ fn read_field(live: &mut Live, field: u8, reader: &mut Reader<'_>) -> Result<(),
         FIRST_OPAQUE.. => {
             live.opaque.insert(field, reader.rest().into());
         }
-        _ => return Err(WireError::Invalid("an unknown field of a session")),
+        _ => return Err(WireError::Invalid("an unknown session field")),
     }
     Ok(())
 }
@@ -255,7 +255,7 @@ fn read_header(reader: &mut Reader<'_>) -> Result<SessionHeader, WireError> {
     // The header's layout is fixed. Later releases add fields to the session instead.
     let flags = reader.byte()?;
     if flags & !(HAS_OWNER | HAS_PREDECESSOR | HAS_IDLE | HAS_RENEWAL) != 0 {
-        return Err(WireError::Invalid("unknown flags in a session's header"));
+        return Err(WireError::Invalid("unknown session header flags"));
     }
 
     let has = |flag| flags & flag != 0;
@@ -266,7 +266,7 @@ fn read_header(reader: &mut Reader<'_>) -> Result<SessionHeader, WireError> {
             subject: read_subject(reader)?,
             nonce: reader.fixed()?,
             attempt: u32::try_from(reader.number()?)
-                .map_err(|_| WireError::Invalid("a number of attempts over 32 bits"))?,
+                .map_err(|_| WireError::Invalid("an attempt counter that overflows 32 bits"))?,
         })
     } else {
         None
@@ -320,7 +320,7 @@ fn read_secret(reader: &mut Reader<'_>) -> Result<Secret, WireError> {
             1 => SecretState::Current,
             2 => SecretState::Former,
             3 => SecretState::Withdrawn,
-            _ => return Err(WireError::Invalid("an unknown state of a secret")),
+            _ => return Err(WireError::Invalid("an unknown secret state")),
         },
     };
     Ok(Secret { issued, slot })

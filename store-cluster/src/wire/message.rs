@@ -280,7 +280,7 @@ impl Message {
             let len = reader.len()?;
             // An empty operation would take one byte on the wire, but a whole `Vec` in memory.
             if len == 0 {
-                return Err(WireError::Invalid("an operation without items"));
+                return Err(WireError::Invalid("an empty operation"));
             }
             ops.push(read_op(&mut Reader::new(reader.bytes(len)?))?);
         }
@@ -296,7 +296,7 @@ impl Message {
             None => None,
             Some(Item::Session(id, state)) => Some((id, state)),
             Some(Item::Fence(..)) => {
-                return Err(WireError::Invalid("a lookup is answered with a fence"));
+                return Err(WireError::Invalid("an unexpected fence in a lookup reply"));
             }
         };
         Ok(Self::LookupReply {

@@ -102,14 +102,14 @@ impl<'a> Reader<'a> {
                 return Ok(number);
             }
         }
-        Err(WireError::Invalid("a number over 64 bits"))
+        Err(WireError::Invalid("an integer that overflows 64 bits"))
     }
 
     /// Reads the number of an operation. It is bounded, so that counting on cannot overflow.
     pub(crate) fn seq(&mut self) -> Result<u64, WireError> {
         let seq = self.number()?;
         if seq > MAX_SEQ {
-            return Err(WireError::Invalid("an impossible number of operations"));
+            return Err(WireError::Invalid("an out-of-range sequence number"));
         }
         Ok(seq)
     }
@@ -125,7 +125,8 @@ impl<'a> Reader<'a> {
 
     pub(crate) fn text(&mut self) -> Result<&'a str, WireError> {
         let len = self.len()?;
-        str::from_utf8(self.bytes(len)?).map_err(|_| WireError::Invalid("a text that is not UTF-8"))
+        str::from_utf8(self.bytes(len)?)
+            .map_err(|_| WireError::Invalid("a string with invalid UTF-8"))
     }
 
     pub(crate) fn instant(&mut self) -> Result<Timestamp, WireError> {
@@ -160,7 +161,7 @@ impl<'a> Reader<'a> {
         if self.rest.is_empty() {
             Ok(())
         } else {
-            Err(WireError::Invalid("excess bytes"))
+            Err(WireError::Invalid("trailing bytes"))
         }
     }
 }

@@ -31,7 +31,7 @@ use super::tier::Tier;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "a builder does nothing until `start`"]
+#[must_use = "the builder does nothing until `start` is called"]
 pub struct CachedBuilder<S> {
     source: S,
     bound: Duration,
@@ -43,7 +43,7 @@ pub struct CachedBuilder<S> {
 /// The shortest possible bound.
 const MIN_BOUND: Duration = Duration::from_millis(30);
 
-pub(crate) const NEEDS_FEED: &str = "a cache needs a store with a feed (Watch)";
+pub(crate) const NEEDS_FEED: &str = "the cache requires a store with a change feed (Watch)";
 
 impl<S: SessionStore> Cached<S> {
     /// Configures a cache in front of `source`.
@@ -56,7 +56,7 @@ impl<S: SessionStore> Cached<S> {
         if bound < MIN_BOUND {
             tracing::warn!(
                 ?bound,
-                "the cache's bound is raised to the minimum of 30 ms"
+                "the cache's staleness bound is too low: using the minimum of 30 ms"
             );
         }
 

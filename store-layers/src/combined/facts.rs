@@ -2,7 +2,7 @@
 
 use session_core::store::{ClockSource, ErrorKind, Sharding, StoreError, StoreFacts};
 
-const SHARDINGS_DIFFER: &str = "the stores use different shardings";
+const SHARDINGS_DIFFER: &str = "the stores have different sharding settings";
 
 /// The weakest consistency, the smallest bounds, and a server's clock if a store reads one. The
 /// name of the first store stays.
@@ -19,7 +19,8 @@ impl CombinedFacts {
     /// Combines the properties of a layer that is being built. Errors have `name`.
     pub(crate) fn new(name: &'static str, stores: &[&StoreFacts]) -> Result<Self, StoreError> {
         let config = |why: &str| StoreError::new(name, ErrorKind::Config).because(why);
-        let mut combined = combine(stores).ok_or_else(|| config("there is no store"))?;
+        let mut combined =
+            combine(stores).ok_or_else(|| config("at least one store is required"))?;
 
         let began_unkeyed = |facts: &&StoreFacts| facts.began_unkeyed || !facts.sharding.is_keyed();
         combined.facts.began_unkeyed =
@@ -46,8 +47,9 @@ impl CombinedFacts {
 
     /// Warns of stores that the layer would have refused if they had been open.
     pub(crate) fn warning(&self) -> Option<String> {
-        self.shardings_differ
-            .then(|| format!("{SHARDINGS_DIFFER}, so some of them refuse sign-ins or links"))
+        self.shardings_differ.then(|| {
+            format!("{SHARDINGS_DIFFER}, so some of them will reject sign-ins or one-time links")
+        })
     }
 }
 

@@ -90,7 +90,7 @@ impl<S: SessionStore> Encrypted<S> {
         let error = StoreError::new(self.facts().name, ErrorKind::Unavailable);
         Err(error
             .contention()
-            .because("other calls kept changing the session"))
+            .because("too many concurrent updates to the session"))
     }
 
     fn opened_outcome(

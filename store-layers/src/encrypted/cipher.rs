@@ -119,7 +119,8 @@ impl Cipher {
         for (name, text) in record.entries() {
             let (opened, key) = self.open(id, name, text, plain).ok_or_else(|| {
                 unreadable(format!(
-                    "the entry {name:?} was not encrypted for this session, or with a key that is no longer accepted"
+                    "cannot decrypt the entry {name:?}: it was not encrypted for this session, or \
+                     its key is no longer accepted"
                 ))
             })?;
             is_foreign |= key != self.key_in_use().map(EncryptionKey::id);
@@ -133,7 +134,7 @@ impl Cipher {
         let mut header = record.header();
         if let Some(Owner { subject, .. }) = &mut header.owner {
             if Sharding::is_alias(subject) {
-                let of_another = || unreadable("it is of another user".to_owned());
+                let of_another = || unreadable("the session belongs to another user".to_owned());
                 let name = user.and_then(|text| JsonText::parse(text).ok()?.decode().ok());
                 let name: Subject = name.ok_or_else(of_another)?;
 

@@ -30,8 +30,8 @@ pub struct EncryptionKey {
 /// The error for a text that is not a key.
 #[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "this is not a key: a key has 64 hexadecimal digits, as `openssl rand -hex 32` prints them, and \
-     they must be random, not a pattern"
+    "invalid encryption key: expected 64 random hexadecimal digits. Generate one with `openssl \
+     rand -hex 32`"
 )]
 pub struct InvalidEncryptionKey;
 

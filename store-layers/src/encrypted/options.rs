@@ -60,7 +60,8 @@ impl<S: SessionStore> EncryptedBuilder<S> {
             tracing::warn!(
                 target: "sessions",
                 encrypts = plain == Plain::Read,
-                "`write_plain` and `read_plain` are separate steps, and only the later call counts: remove the other"
+                "`write_plain` and `read_plain` are separate migration steps, and only the last \
+                 call takes effect: remove the other"
             );
         }
         self.cipher.plain = plain;
@@ -128,15 +129,16 @@ fn warn_if_ids_reveal_users(sharding: &Sharding) {
     if !sharding.is_keyed() {
         tracing::warn!(
             target: "sessions",
-            "session ids reveal their users despite `hide_users`: give the store a \
-             `Sharding::keyed`. That takes a new store, so everybody signs in again"
+            "session ids can be linked to their users despite `hide_users`: configure the store \
+             with `Sharding::keyed`. This requires a new store, so all users must sign in again"
         );
     } else if sharding.has_unkeyed_users() {
         tracing::warn!(
             target: "sessions",
-            "session ids reveal their users despite `hide_users`, because the layers were built \
-             before the store was open: build them in the closure of `Connecting::start`. Nobody \
-             is signed out if all servers run this release first"
+            "session ids can be linked to their users despite `hide_users`, because the layers \
+             were built before the store was open: build them in the closure passed to \
+             `Connecting::start`. To avoid signing users out, upgrade all servers to this release \
+             first"
         );
     }
 }

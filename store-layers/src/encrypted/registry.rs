@@ -37,14 +37,14 @@ const REFUSED: Duration = Duration::from_secs(1);
 /// The number of sessions that show the key of a store that has no list yet.
 const SAMPLE: usize = 64;
 
-const NOT_THE_NEWEST: &str = "its sessions are encrypted with a key that this server does not have: \
-                              check the key, or `accept` the other one. If that is lost, run \
-                              `sessions end --all` on the store or, with keyed shards, empty it";
-const NOT_ANNOUNCED: &str = "other servers expect a different new key: check the key, or let them \
-                             `accept` it first";
-const LACKS_OLDER: &str = "other servers still accept an earlier encryption key that this one \
-                           lacks: here its sessions count as damaged, and those of hidden users \
-                           cannot be signed out";
+const NOT_THE_NEWEST: &str = "its sessions are encrypted with a key that this server does not \
+    have: check the key, or `accept` the other one. If that key is lost, run `sessions end --all` \
+    on the store or, with keyed sharding, empty the store";
+const NOT_ANNOUNCED: &str = "other servers expect a different new key: check the key, or \
+    configure them to `accept` it first";
+const LACKS_OLDER: &str = "other servers still accept an older encryption key that this server \
+    does not have: it treats sessions encrypted with that key as corrupt and, with `hide_users`, \
+    cannot sign them out";
 
 /// The result of the last check.
 #[derive(Debug)]
@@ -192,7 +192,7 @@ impl<S: SessionStore> Encrypted<S> {
             && let Err(error) = self.register(&own, &stored, &unkeyed).await
         {
             // A store that is full or read-only still serves sessions.
-            tracing::debug!(%error, "the encryption keys could not be registered; retrying");
+            tracing::debug!(%error, "failed to register the encryption keys; retrying");
         }
         Ok(())
     }

@@ -146,7 +146,7 @@ impl<S: SessionStore> Encrypted<S> {
         let list = |alias| async move {
             let listed = self.0.source.sessions_of(alias).await;
             listed.unwrap_or_else(|error| {
-                tracing::debug!(%error, "sessions under an unkeyed alias could not be listed");
+                tracing::debug!(%error, "failed to list sessions under an unkeyed alias");
                 Vec::new()
             })
         };

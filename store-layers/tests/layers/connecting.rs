@@ -289,7 +289,12 @@ async fn shardings_that_turn_out_to_differ_are_reported_and_hide_no_session() {
     }
 
     let status = store.abilities().status.unwrap().status().await.unwrap();
-    assert!(status.warnings.concat().contains("different shardings"));
+    assert!(
+        status
+            .warnings
+            .concat()
+            .contains("different sharding settings")
+    );
 
     let alice = subject("alice");
     let id = sign_in(&stores[1], &alice).await;

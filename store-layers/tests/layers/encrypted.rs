@@ -232,7 +232,7 @@ async fn a_key_that_is_mistyped_during_a_change_locks_out_only_its_own_server() 
     // Nothing tells a mistyped old key from the last step, except that others still accept it.
     let mistyped = builder(&source, NEW).accept(key(TYPO)).build();
     let health = Sessions::new(mistyped).health().await;
-    assert!(health.is_ready && health.problems[0].contains("earlier encryption key"));
+    assert!(health.is_ready && health.problems[0].contains("older encryption key"));
 }
 
 /// SECURITY 36.

@@ -110,16 +110,22 @@ pub(crate) async fn check(
 
     let why = if version > VERSION {
         format!(
-            "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"
+            "the schema was upgraded by a newer release: it is at version {version}, but this \
+             release supports version {VERSION}"
         )
     } else if !is_complete(call, additions).await? {
         LACKING.to_owned()
     } else if get::<&[u8]>(row, 1)? != sharding.fingerprint() {
-        "the servers that share these sessions use another sharding key or version".to_owned()
+        "sharding mismatch: other servers that share this store use a different sharding key or \
+         version"
+            .to_owned()
     } else if call.is_read_only() {
         "the server is read-only: connect to the primary".to_owned()
     } else if packet < PACKET {
-        format!("max_allowed_packet of the server is {packet}, but a session may need {PACKET}")
+        format!(
+            "the server's max_allowed_packet is {packet}, but a session may need {PACKET} bytes: \
+             increase it"
+        )
     } else if has_statement_binlog(call).await? {
         STATEMENT_BINLOG.to_owned()
     } else {
@@ -140,10 +146,10 @@ async fn has_statement_binlog(call: &mut Call) -> Result<bool, Failure> {
     Ok(call.run(both).await?.len() == 2)
 }
 
-const OFFLINE: &str = "the server is not online in its replication group, so it may have sessions \
-    that have ended: run START GROUP_REPLICATION, or clear group_replication_group_name";
+const OFFLINE: &str = "the server is not online in its replication group and may still serve \
+    ended sessions: run START GROUP_REPLICATION, or clear group_replication_group_name";
 
-const LACKING: &str = "the tables lack something that this release needs: call `migrate`";
+const LACKING: &str = "the schema is out of date: run `sessions migrate`, or call `migrate`";
 
 #[cfg(test)]
 mod tests {

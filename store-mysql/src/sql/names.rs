@@ -20,7 +20,8 @@ impl Names {
         let is_legal = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_');
         if prefix.is_empty() || prefix.len() > 40 || !prefix.bytes().all(is_legal) {
             return Err(refused(format!(
-                "the prefix {prefix:?} is not 1 to 40 lowercase letters, digits and underscores"
+                "the table prefix {prefix:?} is invalid: expected 1 to 40 lowercase letters, \
+                 digits and underscores"
             )));
         }
         Ok(Self(prefix.to_owned()))

@@ -21,7 +21,7 @@ pub(super) enum Retry {
 
 impl From<Retry> for Failure {
     fn from(reason: Retry) -> Self {
-        tracing::debug!(?reason, "a call to MySQL may be repeated");
+        tracing::debug!(?reason, "a MySQL call failed with a retryable error");
         Overtaken.into()
     }
 }

@@ -42,8 +42,8 @@ pub(crate) struct Seen {
 }
 
 /// The reason to refuse a node that has left Galera, or to warn of it.
-pub(crate) const OUTSIDE_GALERA: &str = "the server runs outside its Galera cluster, so it may have \
-    sessions that have ended: restart it with wsrep_on and its provider, or clear \
+pub(crate) const OUTSIDE_GALERA: &str = "the server is running outside its Galera cluster and may \
+    still serve ended sessions: restart it with wsrep_on and its provider, or clear \
     wsrep_cluster_address";
 
 /// Fails unless the server is online in its group, and reaches a majority. Unlike the tables of

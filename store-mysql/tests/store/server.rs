@@ -43,7 +43,7 @@ async fn what_the_tables_lack_is_restored_at_a_start() {
     // Without its rows, nothing would be locked.
     run(&server, "TRUNCATE session_shards").await;
     let refused = store.apply(id, &Change::new().clear(), None).await;
-    assert!(format!("{refused:?}").contains("session_shards lacks rows"));
+    assert!(format!("{refused:?}").contains("session_shards is missing rows"));
     open(&server).await;
     assert!(add(&store, id, "a", None).await);
 

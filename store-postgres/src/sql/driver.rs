@@ -16,7 +16,8 @@ pub(crate) const ROLE: &str =
     "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
 
 /// The reason to refuse a standby.
-pub(crate) const STANDBY: &str = "the server is a standby, where sessions that have ended may still be live: connect to the primary";
+pub(crate) const STANDBY: &str =
+    "the server is a standby and may still serve ended sessions: connect to the primary";
 
 /// Makes the server compress long entries with LZ4, if it can. For 16 KiB, its default method
 /// takes longer than all the rest of the write.

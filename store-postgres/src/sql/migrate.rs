@@ -34,16 +34,16 @@ const META: &str = "CREATE TABLE {meta} (
     sharding bytea NOT NULL
 )";
 
-const OTHER_SHARDING: &str =
-    "the servers that share these sessions use another sharding key or version";
+const OTHER_SHARDING: &str = "sharding mismatch: other servers that share this store use a \
+    different sharding key or version";
 
-const LOST_FENCES: &str = "{fences} is missing, so sign-ins that were revoked could still be \
-    completed: sign everybody out with `TRUNCATE {records}`, and migrate again";
+const LOST_FENCES: &str = "the table {fences} is missing, so revoked sign-ins could still \
+    complete: sign out all users with `TRUNCATE {records}`, then migrate again";
 
-const LACKING: &str = "the tables lack something that this release needs: call `migrate`";
+const LACKING: &str = "the schema is out of date: run `sessions migrate`, or call `migrate`";
 
-const DENIED: &str = "this role may not create or update the tables, so run `sessions migrate` or \
-    `tables.sql` as a role that may, such as their owner";
+const DENIED: &str = "this role may not create or update the tables: run `sessions migrate` or \
+    `tables.sql` as a role with that privilege, such as the tables' owner";
 
 /// The number of additions. The first release's table has no such column; through JSON, that is no
 /// error.
@@ -158,7 +158,8 @@ pub(crate) async fn check(
 
     if version > VERSION {
         return Err(refused(format!(
-            "a newer release has replaced the tables: they have version {version}, and this one can use version {VERSION}"
+            "the schema was upgraded by a newer release: it is at version {version}, but this \
+             release supports version {VERSION}"
         )));
     }
     let lacks_addition = usize::try_from(added).is_ok_and(|added| added < additions.len());
@@ -167,7 +168,7 @@ pub(crate) async fn check(
     }
     if encoding != "UTF8" {
         return Err(refused(format!(
-            "the encoding of the database is {encoding}, but it must be UTF8 to store every name"
+            "the database encoding is {encoding}, but UTF8 is required"
         )));
     }
     if sharded != sharding.fingerprint() {

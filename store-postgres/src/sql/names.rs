@@ -115,8 +115,8 @@ fn check(what: &'static str, name: &str, max: usize) -> Result<(), StoreError> {
         Ok(())
     } else {
         Err(refused(format!(
-            "{what} {name:?} is not 1 to {max} lowercase letters, digits and underscores that \
-             begin with a letter or an underscore"
+            "{what} {name:?} is invalid: expected 1 to {max} lowercase letters, digits and \
+             underscores, starting with a letter or an underscore"
         )))
     }
 }

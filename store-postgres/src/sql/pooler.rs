@@ -12,10 +12,11 @@ use sqlx::{AssertSqlSafe, Executor as _, PgConnection, PgExecutor, Row as _};
 use crate::error::{Failure, POOLER_ADVICE, refused, unapplied};
 use crate::sql::server::PostgresServer;
 
-const ADVICE: &str = "call `through_transaction_pooler`, or give store-url `pooler=transaction`";
+const ADVICE: &str =
+    "set `pooler=transaction` in the URL (with store-url), or call `through_transaction_pooler`";
 
 const NO_REPLY: &str =
-    "no reply within the timeout; a pooler in session mode must have two free connections";
+    "no reply within the timeout; a pooler in session mode needs at least two free connections";
 
 /// RDS Proxy shares a connection until its client sets something, and then pins it. This has that
 /// effect, and leaves no setting on the connection of a pooler that does not pin.
@@ -49,11 +50,12 @@ pub(crate) async fn check(
         match detect(server, timeout).await? {
             Pooling::Session => return Ok(true),
             Pooling::Transaction => {
-                let why = "a pooler uses another connection for each transaction";
+                let why = "detected a connection pooler in transaction mode";
                 return Err(refused(format!("{why}: {ADVICE}")));
             }
             Pooling::Unknown => tracing::warn!(
-                "the store sets no timeouts on its connections, because a pooler may share them: {ADVICE}"
+                "not setting timeouts on connections because a pooler may be sharing them: \
+                 {ADVICE}"
             ),
         }
     }

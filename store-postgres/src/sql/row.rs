@@ -121,7 +121,7 @@ where
 pub(crate) fn id(bytes: &[u8]) -> Result<SessionId, StoreError> {
     let bytes = bytes
         .try_into()
-        .map_err(|_| corrupt("an id is not 16 bytes"))?;
+        .map_err(|_| corrupt("an id is not 16 bytes long"))?;
     Ok(SessionId::from_bytes(bytes))
 }
 
@@ -174,9 +174,9 @@ fn owner(row: &PgRow) -> Result<Option<Owner>, StoreError> {
 
     let nonce: Option<i64> = get(row, at::NONCE)?;
     let attempt: Option<i64> = get(row, at::ATTEMPT)?;
-    let incomplete = || corrupt("its owner is incomplete");
+    let incomplete = || corrupt("incomplete owner columns");
     Ok(Some(Owner {
-        subject: Subject::new(subject).map_err(|_| corrupt("its subject is not a valid name"))?,
+        subject: Subject::new(subject).map_err(|_| corrupt("invalid subject"))?,
         nonce: nonce.ok_or_else(incomplete)?.cast_unsigned(),
         attempt: attempt
             .and_then(|attempt| attempt.try_into().ok())

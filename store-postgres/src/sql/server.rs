@@ -279,13 +279,13 @@ mod tests {
     fn the_part_of_a_url_that_is_wrong_is_named_and_no_password_is_shown() {
         for (url, named) in [
             ("shop.db", "postgres://"),
-            ("postgres://app:se/cret@db/app", "special characters"),
-            ("postgres://app:se#cret@db/app", "special characters"),
-            ("postgres://app:se?cret@db/app", "special characters"),
-            ("postgres://app:secret@a:5432,b:5432/app", "several hosts"),
-            ("postgres://app:secret@a,b/app", "several hosts"),
+            ("postgres://app:se/cret@db/app", "percent-encoded"),
+            ("postgres://app:se#cret@db/app", "percent-encoded"),
+            ("postgres://app:se?cret@db/app", "percent-encoded"),
+            ("postgres://app:secret@a:5432,b:5432/app", "multiple hosts"),
+            ("postgres://app:secret@a,b/app", "multiple hosts"),
             ("postgres://app:secret@db:54321234/app", "port"),
-            ("postgres://app:secret@[", "cannot be read"),
+            ("postgres://app:secret@[", "invalid URL"),
         ] {
             let error = error(url);
             assert!(error.contains(named), "{url}: {error}");

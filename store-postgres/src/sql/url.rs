@@ -18,8 +18,7 @@ const OF_THE_APPLICATION: &str = "pool poolsize poolmaxconns poolminconns poolti
     statementcachesize statementcachecapacity rewritebatchedinserts";
 
 /// The original error might show the URL with its password.
-const UNREADABLE: &str =
-    "the URL cannot be read: expected postgres://user:password@host:5432/database";
+const UNREADABLE: &str = "invalid URL: expected postgres://user:password@host:5432/database";
 
 /// Reads a URL, with the variables and the file of passwords that belong to it. The error shows no
 /// part of a password.
@@ -102,7 +101,9 @@ fn read_options(url: &Url) -> Result<PgConnectOptions, sqlx::Error> {
         return PgConnectOptions::from_url(url);
     }
 
-    tracing::warn!("a line of the password file is not host:port:database:user:password");
+    tracing::warn!(
+        "malformed line in the password file: expected host:port:database:user:password"
+    );
     with_default(NoSubscriber::default(), || PgConnectOptions::from_url(url))
 }
 
@@ -162,15 +163,16 @@ fn meaning<'a>(
         | ("", "") => (None, None),
         ("sslmode" | "ssl" | "requiressl" | "sslaccept" | "channelbinding" | "gssencmode", _) => {
             return Err(
-                "has a value that is not supported: write sslmode=disable, prefer, require, verify-ca or verify-full",
+                "has an unsupported value: use sslmode=disable, prefer, require, verify-ca or \
+                 verify-full",
             );
         }
 
         // The path of a socket may have a comma.
         ("host" | "hostaddr", _) if value.contains(',') && !value.starts_with('/') => {
-            return Err("names several hosts, which is not supported: give the one of the primary");
+            return Err("lists multiple hosts, which is not supported: specify only the primary");
         }
-        ("port", _) if value.parse::<u16>().is_err() => return Err("is not a number up to 65535"),
+        ("port", _) if value.parse::<u16>().is_err() => return Err("must be a number up to 65535"),
         ("host", _) => (Some("host"), None),
         ("hostaddr", _) => (Some("hostaddr"), None),
         ("port", _) => (Some("port"), None),
@@ -179,17 +181,20 @@ fn meaning<'a>(
         ("password", _) => (Some("password"), None),
         // A wrong separator would hide the next option in this value.
         _ if value.contains(['?', ';']) && value.contains('=') => {
-            return Err("has a ? or a ; in it: write & between options");
+            return Err("contains a ? or ; character: separate options with &");
         }
         ("applicationname", _) => (Some("application_name"), None),
         ("options", _) => (Some("options"), None),
         _ if name.starts_with("options[") && name.ends_with(']') => (Some(name), None),
         (name, _) if OF_THE_APPLICATION.split(' ').any(|known| known == name) => (None, None),
-        ("tableprefix", _) => return Err("is for store-url: call `table_prefix` of the builder"),
+        ("tableprefix", _) => {
+            return Err("only works with store-url: call `table_prefix` on the builder instead");
+        }
         _ => {
             return Err(
-                "is not supported: leave it out, or write sslmode, sslrootcert, sslcert, sslkey, host, port, dbname, \
-                 user, password, application_name or options=-c NAME=VALUE",
+                "is not supported: remove it. Supported options include sslmode, sslrootcert, \
+                 sslcert, sslkey, host, port, dbname, user, password, application_name and \
+                 options=-c NAME=VALUE",
             );
         }
     })

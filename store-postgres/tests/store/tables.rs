@@ -133,7 +133,7 @@ async fn a_set_up_that_cannot_work_is_refused() {
     schema.builder().migrate().await.unwrap();
     refused(
         schema.builder().sharding(Sharding::keyed(&[7; 32])),
-        "another sharding key",
+        "different sharding key",
     )
     .await;
     let other = schema.builder().sharding(Sharding::keyed(&[7; 32]));

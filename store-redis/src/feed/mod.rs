@@ -64,8 +64,8 @@ impl FeedListener {
         self.0.resume(client.deadline()).await?;
 
         let slot_map = channel.slot_map.lock().clone();
-        let slot_map =
-            slot_map.ok_or_else(|| unavailable("the feed is not connected to every master"))?;
+        let slot_map = slot_map
+            .ok_or_else(|| unavailable("the change feed is not connected to every master"))?;
 
         let sending = slot_map.masters().map(|master| async {
             let connection = client.connection_to(master).await?;
@@ -73,7 +73,7 @@ impl FeedListener {
                 // Asked before the nonce is sent, so that a failover before this call is noticed.
                 if client.slot_map_at(&connection).await? != *slot_map {
                     channel.is_outdated.notify_waiters();
-                    return Err(unavailable("another master has taken over"));
+                    return Err(unavailable("the master has changed"));
                 }
 
                 let message = Message::nonce(nonce, &master.name);
@@ -138,7 +138,7 @@ impl Subscription {
 
             let mut connections = Vec::new();
             let mut is_complete = true;
-            let mut last_error = unavailable("no server is known");
+            let mut last_error = unavailable("no known servers");
             for opened in join_all(opening).await {
                 match opened {
                     Ok(connection) => connections.push(connection),

@@ -54,7 +54,7 @@ impl Location {
     pub(crate) fn parse(url: &str) -> Result<Self, String> {
         let (scheme, rest) = url
             .split_once("://")
-            .ok_or("it does not begin like redis://host")?;
+            .ok_or("expected a URL such as redis://host")?;
         let (scheme, tls) = match scheme {
             "redis" | "valkey" => ("", false),
             "rediss" | "valkeys" => ("", true),
@@ -65,13 +65,13 @@ impl Location {
             "unix" | "redis+unix" | "valkey+unix" => ("unix", false),
             "redis+sentinel" | "rediss+sentinel" | "redis+cluster" | "rediss+cluster" => {
                 let ours = scheme.replace('+', "-");
-                return Err(format!("its scheme {scheme} is unknown: write {ours}://"));
+                return Err(format!("unknown scheme {scheme}: use {ours}://"));
             }
             // This is no scheme, and may hold a password, so the error does not quote it.
             _ if scheme.contains(['=', '@', ':', ' ']) => {
-                return Err("it does not begin like redis://host".to_owned());
+                return Err("expected a URL such as redis://host".to_owned());
             }
-            _ => return Err(format!("its scheme {scheme} is unknown")),
+            _ => return Err(format!("unknown scheme {scheme}")),
         };
         check_characters(scheme, rest)?;
 
@@ -86,19 +86,19 @@ impl Location {
         let (topology, database) = match scheme {
             "unix" => {
                 let path = decoded(path)?.filter(|_| hosts.is_empty());
-                let path = format!("/{}", path.ok_or("it has no path to a socket")?);
+                let path = format!("/{}", path.ok_or("missing socket path")?);
                 (Topology::Single(Address::new(&path, 0)), "")
             }
             "sentinel" => {
                 let sentinels = addresses(hosts, SENTINEL_PORT)?;
                 let (name, database) = path.split_once('/').unwrap_or((path, ""));
-                let name = decoded(name)?.ok_or("it does not name the master")?;
+                let name = decoded(name)?.ok_or("missing master name")?;
                 (Topology::Sentinel(sentinels, name), database)
             }
             "cluster" => (Topology::Cluster(addresses(hosts, PORT)?), path),
             // A single server.
             _ => {
-                let several = "it has several servers: use redis-cluster or redis-sentinel";
+                let several = "multiple hosts require redis-cluster:// or redis-sentinel://";
                 let [address] = addresses(hosts, PORT)?.try_into().map_err(|_| several)?;
                 (Topology::Single(address), path)
             }
@@ -106,7 +106,7 @@ impl Location {
 
         let database = match database {
             "" => None,
-            number => Some(number.parse().map_err(|_| "its database is not a number")?),
+            number => Some(number.parse().map_err(|_| "invalid database number")?),
         };
 
         Ok(Self {
@@ -154,9 +154,9 @@ impl Address {
     pub(crate) fn parse(text: &str, default_port: u16) -> Result<Self, String> {
         let (host, port) = match text.strip_prefix('[') {
             Some(rest) => {
-                let (host, rest) = rest.split_once(']').ok_or("an address has no closing ]")?;
+                let (host, rest) = rest.split_once(']').ok_or("missing ] in an IPv6 address")?;
                 match rest.strip_prefix(':') {
-                    None if !rest.is_empty() => return Err("there is no : after the ]".to_owned()),
+                    None if !rest.is_empty() => return Err("expected : after ]".to_owned()),
                     port => (host, port),
                 }
             }
@@ -167,14 +167,14 @@ impl Address {
         };
 
         if host.is_empty() {
-            return Err("it has no host".to_owned());
+            return Err("missing host".to_owned());
         }
         if host.contains(|c: char| c.is_whitespace() || c.is_control() || "[]@".contains(c)) {
-            return Err("a host has a character that is not allowed".to_owned());
+            return Err("invalid character in a host name".to_owned());
         }
 
         let port = port.map_or(Ok(default_port), str::parse);
-        Ok(Self::new(host, port.map_err(|_| "a port is not a number")?))
+        Ok(Self::new(host, port.map_err(|_| "invalid port number")?))
     }
 }
 
@@ -201,19 +201,19 @@ fn check_characters(scheme: &str, rest: &str) -> Result<(), String> {
         .rsplit_once('@')
         .is_some_and(|(user, _)| user.contains(['/', '?', '#']))
     {
-        let why = "a /, ? or # in the user name or the password must be written as %2F, %3F or %23";
+        let why = "a /, ? or # in the user name or password must be encoded as %2F, %3F or %23";
         return Err(why.to_owned());
     }
 
     // Lettuce has the master's name there.
     if scheme == "sentinel" && rest.contains('#') && !rest.ends_with("#insecure") {
-        let why = "it has a #: the master's name comes before the database, as in host/name/0";
+        let why = "unexpected #: put the master name before the database, as in host/name/0";
         return Err(why.to_owned());
     }
 
     if rest.contains('#') {
-        let why = "it has a #, which is not supported: for #insecure, call `tls_unverified`, \
-                   or give store-url `tls_unverified=true`";
+        let why = "fragments (#) are not supported: instead of #insecure, set \
+            `tls_unverified=true` in the URL (with store-url), or call `tls_unverified`";
         return Err(why.to_owned());
     }
 
@@ -221,14 +221,14 @@ fn check_characters(scheme: &str, rest: &str) -> Result<(), String> {
         // Only the first option is named: what follows may be part of a password.
         let name = query.split(['=', '&']).next().unwrap_or_default();
         return Err(format!(
-            "its option {name:?} is not supported: write rediss for TLS, user:password@host \
-             for the login and /0 for the database, and see the builder, or the options of \
-             store-url, for the rest"
+            "unsupported option {name:?}: use rediss:// for TLS, user:password@host for \
+             credentials and /0 for the database. For other settings, see the builder or \
+             store-url's options"
         ));
     }
 
     if rest.contains(char::is_control) {
-        return Err("it has a line break or another control character".to_owned());
+        return Err("contains a line break or another control character".to_owned());
     }
     Ok(())
 }
@@ -237,7 +237,7 @@ fn check_characters(scheme: &str, rest: &str) -> Result<(), String> {
 fn addresses(hosts: &str, default_port: u16) -> Result<Vec<Address>, String> {
     let parse = |host: &str| {
         if !host.starts_with('[') && host.matches(':').count() >= 2 {
-            return Err("an IPv6 address needs brackets, such as [::1]".to_owned());
+            return Err("an IPv6 address must be in brackets, as in [::1]".to_owned());
         }
         Address::parse(host, default_port)
     };
@@ -246,7 +246,7 @@ fn addresses(hosts: &str, default_port: u16) -> Result<Vec<Address>, String> {
 
 /// Decodes a percent-encoded part of a URL (RFC 3986, 2.1). Returns `None` if it is empty.
 fn decoded(part: &str) -> Result<Option<Box<str>>, String> {
-    const WRONG: &str = "it has a % that is not followed by the code of a character";
+    const WRONG: &str = "invalid percent-encoding";
     let text = percent_decode_str(part).decode_utf8().map_err(|_| WRONG)?;
 
     // The decoder lets a malformed escape through. Each valid one turns three bytes into one.

@@ -103,7 +103,8 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
     }
 
     if detail.contains("not allowed from script") {
-        let why = "the service forbids a command in scripts, as ElastiCache Serverless may";
+        let why = "the service does not allow a required command in scripts (ElastiCache \
+            Serverless may do this)";
         let error = config(format!("{why}: {error}"));
         return Failure::Final(if writes { error.unknown() } else { error });
     }
@@ -153,7 +154,7 @@ pub(crate) fn of_connecting(error: RedisError) -> StoreError {
 fn without_password(error: RedisError) -> RedisError {
     match error.detail() {
         Some(detail) if detail.contains("unknown command") && detail.contains("AUTH") => {
-            (error.kind(), "the server has no command AUTH").into()
+            (error.kind(), "the server does not support the AUTH command").into()
         }
         _ => error,
     }
@@ -178,8 +179,8 @@ pub(crate) fn suggest_tls(error: StoreError) -> StoreError {
     match cause.filter(|cause| matches!(cause.kind(), DriverKind::Io | DriverKind::Parse)) {
         Some(cause) => {
             let why = format!(
-                "{cause}: if the port expects TLS, write rediss://; if it is that of a proxy which \
-                 lacks commands, such as twemproxy, connect to Redis itself"
+                "{cause}: if the port expects TLS, use rediss://; if it belongs to a proxy with \
+                 limited command support, such as twemproxy, connect to Redis directly"
             );
             error.unchanged().because(why)
         }

@@ -85,7 +85,7 @@ async fn a_server_that_is_set_to_evict_while_it_is_used_serves_with_a_warning() 
     assert!(warnings().await.is_empty());
     let set = |policy| server.ask(&["CONFIG", "SET", "maxmemory-policy", policy]);
     assert_eq!(set("allkeys-lru"), "OK");
-    assert!(warnings().await[0].contains("use noeviction"));
+    assert!(warnings().await[0].contains("set it to noeviction"));
     let killed = server.ask(&["CLIENT", "KILL", "TYPE", "normal"]);
     assert_ne!(killed, "0");
     visitor(&store).await;

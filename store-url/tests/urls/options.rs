@@ -28,7 +28,7 @@ async fn an_unsupported_option_is_refused_before_connecting() {
         ["redis-cluster:", "redis-sentinel:"].map(|scheme| redis.replace("redis:", scheme));
     let mut faults = Vec::new();
     for (server, rest, words) in [
-        (&mysql, "colour=hunter2", ["colour", "leave it out"]),
+        (&mysql, "colour=hunter2", ["colour", "remove it"]),
         (&mysql, "ssl-crl=/crl.pem", ["ssl-crl", "ssl-mode"]),
         (&mysql, "ssl-mode=on", ["ssl-mode", "VERIFY_IDENTITY"]),
         (&mysql, "tls=custom", ["tls", "VERIFY_IDENTITY"]),
@@ -51,7 +51,7 @@ async fn an_unsupported_option_is_refused_before_connecting() {
         (&mysql, "pool=5#&ssl-mode=REQUIRED", ["#", "%23"]),
         (&mysql, "password=hunt&er2", ["option 2", "%26"]),
         (&mysql, "er2@db/app", ["option 1", "%3F"]),
-        (&postgres, "colour=hunter2", ["colour", "leave it out"]),
+        (&postgres, "colour=hunter2", ["colour", "remove it"]),
         (&postgres, "sslcrl=/crl.pem", ["sslcrl", "sslmode"]),
         (&postgres, "sslpassword=hunter2", ["sslpassword", "sslkey"]),
         (&postgres, "sslmode=on", ["sslmode", "verify-full"]),
@@ -59,13 +59,13 @@ async fn an_unsupported_option_is_refused_before_connecting() {
         (
             &postgres,
             "target_session_attrs=standby",
-            ["target_session_attrs", "leave"],
+            ["target_session_attrs", "remove it"],
         ),
         (&postgres, "ssl=true&sslmode=disable", ["\"ssl\"", "off"]),
         (&postgres, "pool=5?sslmode=require", ["pool", "&"]),
         (&postgres, "pool=5#&sslmode=require", ["#", "%23"]),
-        (&postgres, "password=hunt&er2", ["of the URL", "%26"]),
-        (&postgres, "er2@db/app", ["of the URL", "%3F"]),
+        (&postgres, "password=hunt&er2", ["URL option", "%26"]),
+        (&postgres, "er2@db/app", ["URL option", "%3F"]),
         (&redis, "?ssl=true", ["\"ssl\"", "rediss"]),
         (
             &redis,
@@ -117,7 +117,10 @@ async fn a_wrong_value_of_a_builders_option_is_refused() {
             "postgres://db/app?pooler=transaction",
             ["listen=", "feed=off"],
         ),
-        ("mysql://db/app?connections=0", ["connections", "above 0"]),
+        (
+            "mysql://db/app?connections=0",
+            ["connections", "greater than 0"],
+        ),
         ("mysql://db/app?feed=no", ["feed", "off"]),
         (
             "redis://db?tls_unverified=true",

@@ -187,7 +187,7 @@ async fn with_ca_files(server: &str, query: &str, files: &Files) -> Vec<String> 
     }
     fs::write(files.path("empty"), "").unwrap();
     open("empty", Some("PEM")).await;
-    open("missing", Some("the file of")).await;
+    open("missing", Some("cannot be read")).await;
     open("wrong", Some("invalid peer certificate")).await;
     faults
 }

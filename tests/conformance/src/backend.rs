@@ -107,7 +107,8 @@ impl Backend {
         if let [only] = addresses {
             return opened.with_handle(self.open_at(only).await.unwrap_or_else(|error| {
                 panic!(
-                    "it opened once, but not twice (if that is intended, use Suite::new): {error}"
+                    "the store opened once, but failed to open a second time (if that is \
+                     intended, use Suite::new): {error}"
                 )
             }));
         }

@@ -71,7 +71,7 @@ pub(crate) fn unequal(checked: &str, expected: &dyn Debug, got: &dyn Debug) -> !
 
     let [expected, mut got] = texts.each_ref().map(|text| shortened(text, common));
     if texts[0] == texts[1] {
-        got = "the same, but with other values of entries or other secrets".to_owned();
+        got = "the same session, but with different entry values or secrets".to_owned();
     }
     panic!(" checked: {checked}\nexpected: {expected}\n     got: {got}")
 }

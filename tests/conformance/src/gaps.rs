@@ -75,7 +75,7 @@ pub(crate) const LIGHT_LOAD: Gap = Gap {
 };
 
 pub(crate) const EVENTUAL: Gap = Gap {
-    reason: "it is about handles that see each other's calls at once",
+    reason: "it requires handles that see each other's writes immediately",
     promise: "Eventually consistent nodes agree, also after a network failure (clause 17)",
     risk: "a signed-out cookie works on another node",
     remedy: "add tests of your own with Suite::case",
@@ -104,20 +104,20 @@ pub(crate) const BYPASSED: Gap = Gap {
 pub(crate) const REFUSALS: Gap = Gap {
     reason: "it needs a server that refuses on demand: Suite::refusing",
     promise: "A request that the server throttles or refuses is an error (clauses 3, 6)",
-    risk: "a read is taken for \"no rows\", so a confirmed revoke ends nothing",
+    risk: "a failed read is mistaken for \"no rows\", so a confirmed revoke ends nothing",
     remedy: "on a server, add Suite::refusing",
 };
 
 pub(crate) const NOTHING_REFUSED: Gap = Gap {
-    reason: "every call succeeded while the server was to refuse",
-    remedy: "let the switch of Suite::refusing make the store's requests fail",
+    reason: "every call succeeded while the server should have been refusing requests",
+    remedy: "make the switch passed to Suite::refusing fail the store's requests",
     ..REFUSALS
 };
 
 pub(crate) const CROWD: Gap = Gap {
     reason: "the store returned an error for a user with over 1,000 sessions",
     promise: "Lists and revokes of over 1,000 sessions (clauses 10, 12)",
-    risk: "a user with so many cannot be signed out everywhere",
+    risk: "a user with that many sessions cannot be signed out everywhere",
     remedy: "raise the database's limits or the store's timeout, or tell applications the limit",
 };
 
@@ -136,7 +136,7 @@ pub(crate) const LONG_TIMEOUT: Gap = Gap {
 };
 
 pub(crate) const RUNNING_CLOCK: Gap = Gap {
-    reason: "it is about a clock that runs, and the store goes by a test clock",
+    reason: "it needs the real clock, but the store uses a test clock",
     promise: "What needs the real clock: expiry, a second process, broken connections",
     risk: "sessions never expire, or sign-outs are undone",
     remedy: "also run a suite without Suite::clock",

@@ -88,7 +88,8 @@ fn differences(setup: &Setup, step: &Step, theirs: &Seen, ours: &Seen) -> (Vec<A
     }
     // The peer has stored what the bridge has refused, and the entries are equal by chance.
     if ours.log.contains("dropped")
-        || ours.log.contains("was refused, because")
+        || ours.log.contains("rejected an entry")
+        || ours.log.contains("rejected a prefetch")
         || setup.same_site == Some(SameSite::None) && ours.log.contains(CSRF_REFUSAL)
     {
         return (Vec::new(), true);

@@ -8,7 +8,7 @@ use crate::program::{Call, End, Feature, Framework, KEYS, Life, Origin, Setup, S
 use crate::world::{Entries, USER};
 
 /// The log of every request that the CSRF check refuses. The advice on `SameSite=None` comes once.
-pub(crate) const CSRF_REFUSAL: &str = "nothing shows that it comes from this application";
+pub(crate) const CSRF_REFUSAL: &str = "CSRF protection rejected a request";
 
 /// A difference in the last of these steps.
 pub(crate) struct Difference<'a> {
@@ -100,7 +100,7 @@ impl Difference<'_> {
             (
                 "prefetch",
                 visit.origin == Origin::Prefetch
-                    && ours.log.contains("a prefetch was refused")
+                    && ours.log.contains("rejected a prefetch")
                     && (user(ours.entries()) == user(self.before()) || visit.saves()),
             ),
             (

@@ -35,7 +35,7 @@ tests![
 const FORBIDDEN: &str = "'SAVE'";
 
 /// The remedy wherever two sides accept writes.
-const ONE_PRIMARY: &str = "one writable primary";
+const ONE_PRIMARY: &str = "a single writable primary";
 
 fn redis(port: u16) -> RedisStoreBuilder {
     RedisStore::builder(&format!("redis://127.0.0.1:{port}")).timeout(GENEROUS)

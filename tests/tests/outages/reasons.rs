@@ -74,7 +74,7 @@ impl Shop {
             let _ = User::sign_in(&self.sessions, "bob").await;
             let _ = self.visit().await;
             let log = Log::text();
-            log.rfind("the session store works again") > log.rfind("ERROR")
+            log.rfind("the session store has recovered") > log.rfind("ERROR")
         })
         .await;
         let another = application(&self.url, GENEROUS).await;

@@ -165,7 +165,7 @@ fn a_wait() {
     };
     scenario().run(start).unwrap();
     let timed = scenario().run_timed(start);
-    let is_late = matches!(&timed, Err(Outcome::Failed(why)) if why.contains("users wait"));
+    let is_late = matches!(&timed, Err(Outcome::Failed(why)) if why.contains("requests are slow"));
     assert!(is_late, "{timed:?}");
 }
 

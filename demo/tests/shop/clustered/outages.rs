@@ -65,7 +65,7 @@ async fn a_server_that_was_replaced_is_not_healthy_and_serves_nobody() {
     .await;
     let (health, told) = old.health().await;
     assert_eq!(health, StatusCode::SERVICE_UNAVAILABLE);
-    assert!(told.contains("has replaced it"), "{told}");
+    assert!(told.contains("replaced by a newer instance"), "{told}");
     assert_eq!(
         alice.status("/api/session").await,
         StatusCode::SERVICE_UNAVAILABLE
@@ -357,9 +357,9 @@ async fn refused_connections_are_logged_at_most_once_a_second() {
     }
     let refused = "session_cluster_refused_total{reason=\"oversized\"}";
     assert!(server.metric(refused).await > 0);
-    server.until_logged("refused a connection").await;
+    server.until_logged("rejected a connection").await;
     let log = server.log();
-    let lines = log.matches("refused a connection").count();
+    let lines = log.matches("rejected a connection").count();
     let seconds = usize::try_from(began.elapsed().as_secs()).unwrap();
     assert!((1..=seconds + 1).contains(&lines), "{log}");
 }

@@ -108,7 +108,7 @@ impl Sessions {
             // Every later request would fail alike.
             Err(error) => {
                 let error = &error as &dyn std::error::Error;
-                tracing::error!(target: TARGET, error, "a legacy session cannot be adopted");
+                tracing::error!(target: TARGET, error, "failed to adopt a legacy session");
                 return Ok(with(LegacyAction::Remove, own));
             }
         };
@@ -145,10 +145,10 @@ impl Sessions {
         let found = self
             .timeout(TIMEOUT, find)
             .await
-            .unwrap_or_else(|| Err("no result within the timeout".into()))
+            .unwrap_or_else(|| Err("the lookup timed out".into()))
             .map_err(|source: BoxError| {
                 let error = &*source as &dyn std::error::Error;
-                tracing::error!(target: TARGET, error, "the legacy session system failed");
+                tracing::error!(target: TARGET, error, "failed to look up a legacy session");
                 StoreError::new("former session system", ErrorKind::Unavailable).because(source)
             })?;
 
@@ -299,8 +299,8 @@ fn has_adoptable_expiry(adopted: &Adopted, adoption: &Adoption) -> bool {
     if left > adoption.lifetime {
         tracing::warn!(
             target: TARGET,
-            "a legacy session was not adopted, because it would outlast the note of a \
-             sign-out: give `Adoption::new` or `Bridge::adopting` a longer lifetime"
+            "a legacy session was not adopted because it expires too late and could outlive a \
+             sign-out: pass a longer lifetime to `Adoption::new` or `Bridge::adopting`"
         );
         return false;
     }
@@ -322,7 +322,7 @@ fn entries_that_fit(
         tracing::warn!(
             target: TARGET,
             left_out,
-            "a legacy session has entries that are too large, or whose names are not allowed"
+            "skipped entries of a legacy session that are too large or whose names are not allowed"
         );
     }
     entries

@@ -117,7 +117,10 @@ impl Sessions {
         };
 
         if let Err(error) = announce.await {
-            tracing::debug!(%error, "the adoption could not be announced; trying again");
+            tracing::debug!(
+                %error,
+                "failed to register the legacy session adoption in the store; retrying"
+            );
         }
     }
 

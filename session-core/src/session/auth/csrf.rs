@@ -159,7 +159,7 @@ impl SessionHandle {
             compared = self.opened().presented.compared.as_deref(),
             client = client.address.map(tracing::field::display),
             browser = client.browser.as_deref(),
-            "a request was refused: nothing shows that it comes from this application"
+            "CSRF protection rejected a request: its origin could not be verified"
         );
         Err(SessionError::CrossOrigin { detail })
     }
@@ -203,7 +203,7 @@ impl SessionHandle {
         tracing::warn!(
             target: TARGET,
             detail,
-            "a prefetch was refused, because it would have signed somebody in or out"
+            "rejected a prefetch request that would have signed a user in or out"
         );
         Err(SessionError::CrossOrigin { detail })
     }

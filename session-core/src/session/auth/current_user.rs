@@ -231,7 +231,8 @@ impl SessionHandle {
                     Tracked::Returned(Checked::Valid) => Checked::Valid,
                     Tracked::Returned(checked) if !self.hook_has_moved() => checked,
                     Tracked::Returned(_) | Tracked::PanickedAfterMove => {
-                        let detail = "`Users::load` found no valid user outside its caller's task";
+                        let detail =
+                            "`Users::load` was resumed on another task and returned no valid user";
                         return Err(database_error(detail.into()));
                     }
                 };

@@ -27,7 +27,7 @@ use crate::time::Timestamp;
 ///
 /// An application without [`Users`](crate::Users) makes one from a ticket, with [`SignIn::new`].
 #[derive(Clone, Debug)]
-#[must_use = "nobody is signed in until this is awaited, or passed to `sign_in`"]
+#[must_use = "this does nothing unless it is awaited or passed to `sign_in`"]
 pub struct SignIn<P = Ticket> {
     /// The proof that the credentials were not revoked while they were verified.
     pub(crate) proof: P,
@@ -166,7 +166,10 @@ impl<P> SignIn<P> {
     /// ```
     pub fn remember(mut self, life: Duration) -> Self {
         if self.options.timeouts.is_some() && !self.options.is_remembered {
-            tracing::warn!(target: TARGET, "`remember` replaces `timeouts`: call it first");
+            tracing::warn!(
+                target: TARGET,
+                "`remember` overrides an earlier call to `timeouts`: call `remember` first"
+            );
         }
         self.options.is_remembered = true;
         self.options.timeouts = Some(Timeouts::new(life).without_idle());

@@ -82,15 +82,15 @@ impl SessionHandle {
         };
 
         if !shared.deferred.is_allowed() || sessions.timer(BACKOFF.delay(0)).is_none() {
-            retry.failure = Some("background writes are off");
+            retry.failure = Some("background writes are disabled");
         } else if retry.step.session().is_none() {
             // Only the application's hook can check that, and it may need the handler's task.
-            retry.failure = Some("it has only a legacy cookie");
+            retry.failure = Some("sign-outs with only a legacy cookie cannot be retried");
         } else if let Some(permit) = retry.limits.try_admit() {
             let task = retry.run().map(|()| drop(permit));
             shared.spawner.runtime().spawn(task);
         } else {
-            retry.failure = Some("too many are waiting for the store");
+            retry.failure = Some("the retry queue is full");
         }
     }
 }
@@ -116,11 +116,11 @@ impl Retry {
             self.failure = match sessions.notify_at_home(attempt).await {
                 Ok(()) => None,
                 Err(error) if is_temporary(&error) => continue,
-                Err(_) => Some("its session cannot be read"),
+                Err(_) => Some("the session cannot be read"),
             };
             return;
         }
-        self.failure = Some("the store has not recovered in time");
+        self.failure = Some("the store did not recover in time");
     }
 
     fn sessions(&self) -> Option<Sessions> {

@@ -185,7 +185,7 @@ impl Sessions {
 
         Err(failed()
             .contention()
-            .because("other requests kept changing the session"))
+            .because("too many concurrent updates to the session"))
     }
 }
 

@@ -30,8 +30,8 @@ impl SessionHandle {
         if life > live.record.idle().map_or(left, |idle| idle.min(left)) {
             tracing::warn!(
                 target: TARGET,
-                "`set_expiry` cannot extend a session beyond the expiry that it began with: call \
-                 it in the request that signs in, and give the bridge `user_at`"
+                "`set_expiry` cannot extend a session beyond its initial expiry: call it in the \
+                 sign-in request, and configure `user_at` on the bridge"
             );
         }
 

@@ -69,8 +69,8 @@ impl Mirror {
         if session.state(|state| state.verdict == Verdict::Unknown && state.orphaned.is_some()) {
             tracing::warn!(
                 target: TARGET,
-                "a replaced cookie was refused: if your own scripts use copies of cookies, set \
-                 `Timeouts::without_renewal`"
+                "rejected an outdated session cookie: if your own scripts reuse copied cookies, \
+                 set `Timeouts::without_renewal`"
             );
         }
 
@@ -203,7 +203,10 @@ impl Mirror {
         if expiry.or(self.settings.expiry).is_some_and(is_over)
             && (expiry.is_some() || self.is_beginning(&after))
         {
-            tracing::warn!(target: TARGET, "a session has ended, because its expiry has passed");
+            tracing::warn!(
+                target: TARGET,
+                "a session has ended because its expiry was set to a time in the past"
+            );
             let signed_out = Box::pin(self.sign_out()).await;
             self.peer.lock().snapshot = Some(after.into());
             return signed_out;
@@ -266,8 +269,9 @@ impl Mirror {
         if session.state(|state| matches!(state.status, Status::Transient)) {
             tracing::warn!(
                 target: TARGET,
-                "a write was dropped, because a new cookie could replace the client's: \
-                 for requests from other sites, set `CookieOptions::with_cross_site_writes`"
+                "dropped a session write because a new cookie could overwrite the client's \
+                 existing one: to allow writes in cross-site requests, set \
+                 `CookieOptions::with_cross_site_writes`"
             );
         }
         Ok(())

@@ -90,7 +90,10 @@ impl Settings {
     /// Sets the place of the user's id. The pointer may lack its first slash.
     pub fn set_user_at(&mut self, entry: &'static str, pointer: &str) {
         if let Some(earlier) = self.user_entry().filter(|earlier| *earlier != entry) {
-            tracing::warn!(target: TARGET, "`user_at` replaces `{earlier}` by `{entry}`");
+            tracing::warn!(
+                target: TARGET,
+                "`user_at` was set twice: `{entry}` overrides `{earlier}`"
+            );
         }
 
         let is_complete = pointer.is_empty() || pointer.starts_with('/');

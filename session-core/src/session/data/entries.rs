@@ -224,9 +224,9 @@ impl SessionHandle {
                 tracing::warn!(
                     entry = key.name(),
                     expected = std::any::type_name::<T>(),
-                    "a session's entry holds another type than expected, and is treated as absent: \
-                     either the type has changed, or it cannot read what it writes, as with \
-                     `skip_serializing` on a required field. To see serde's reason, pass the \
+                    "failed to deserialize a session entry, so it is treated as missing: either \
+                     its type has changed, or the type does not round-trip, as with \
+                     `skip_serializing` on a required field. To see serde's error, pass the \
                      result of `session.text(entry)` to `serde_json::from_str`"
                 );
                 Ok(None)

@@ -23,8 +23,8 @@ pub(crate) fn tokens_have_default_timeouts() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "a refresh token was issued for a session with the default timeouts, so its client is \
-             signed out after 30 idle minutes: choose `.timeouts(…)` at its sign-in"
+            "a refresh token was issued for a session with the default timeouts, so the client \
+             will be signed out after 30 idle minutes: set `.timeouts(…)` when signing it in"
         );
     });
 }
@@ -33,9 +33,10 @@ pub(crate) fn reuse_may_be_a_lost_response() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "a session ends for a reused refresh token whose successor was never used: it was \
-             stolen, or a response was lost. `TokensBuilder::allow_lost_responses` keeps such \
-             clients signed in, but then a thief is only caught at the owner's next refresh"
+            "ending a session because a refresh token was reused before its successor was ever \
+             used: either the token was stolen or a response was lost. \
+             `TokensBuilder::allow_lost_responses` keeps such clients signed in, but then theft \
+             is only detected at the owner's next refresh"
         );
     });
 }
@@ -47,8 +48,8 @@ pub(crate) fn check_timeouts(setting: &'static str, timeouts: Timeouts) {
         tracing::warn!(
             target: TARGET,
             setting,
-            "sessions that may last for more than a day still end after 30 idle minutes: add \
-             `with_idle` or `without_idle` to `Timeouts::new`"
+            "the absolute timeout is longer than a day, but sessions still expire after 30 idle \
+             minutes: add `with_idle` or `without_idle` to `Timeouts::new`"
         );
     }
 }
@@ -58,9 +59,9 @@ pub(crate) fn auth_time_is_missing() {
     ONCE.call_once(|| {
         tracing::warn!(
             target: TARGET,
-            "a single sign-on counts as a recent sign-in, although the provider may have asked for \
-             nothing: pass the ID token's `auth_time` to `authenticated_at`. The token has it if \
-             the authorization request has `max_age`"
+            "a single sign-on is treated as a recent sign-in, although the provider may not have \
+             re-authenticated the user: pass the ID token's `auth_time` to `authenticated_at`. To \
+             get that claim, send `max_age` in the authorization request"
         );
     });
 }
@@ -71,8 +72,9 @@ pub(crate) fn user_at_is_missing(entry: &str) {
         tracing::warn!(
             target: TARGET,
             entry,
-            "the bridge does not know that this entry names the user, so signing out everywhere \
-             misses the session: call `user_at`, `axum_login` or `actix_identity` on the bridge"
+            "the bridge does not know that this entry identifies the user, so signing out \
+             everywhere will miss this session: call `user_at`, `axum_login` or `actix_identity` \
+             on the bridge"
         );
     });
 }

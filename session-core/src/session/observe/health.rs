@@ -125,7 +125,9 @@ impl Sessions {
         let fullness = status.fullness.filter(|fullness| *fullness > NEARLY_FULL);
         let nearly_full = fullness.map(|fullness| {
             let percent = fullness * 100.0;
-            format!("the store is {percent:.0}% full: from 80% on, new visitors get no session")
+            format!(
+                "the store is {percent:.0}% full: above 80%, new anonymous sessions are rejected"
+            )
         });
 
         self.shared

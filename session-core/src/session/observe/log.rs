@@ -67,7 +67,9 @@ fn text(event: &Event) -> String {
         EventKind::Destroyed(EndCause::SignOutOthers) => "signed out by another device".into(),
         EventKind::Destroyed(EndCause::UserGone) => "ended: the user is banned or deleted".into(),
         EventKind::Destroyed(EndCause::StampChanged) => "ended: the user's stamp changed".into(),
-        EventKind::Unproven => "the device's key was not proved: the cookie may be a copy".into(),
+        EventKind::Unproven => {
+            "device key verification failed: the cookie may have been copied".into()
+        }
         EventKind::LinkRefused(refusal) => format!("link refused: {}", reason(refusal)),
         kind => kind.name().replace('_', " "),
     }
@@ -75,13 +77,17 @@ fn text(event: &Event) -> String {
 
 const fn reason(refusal: LinkRefusal) -> &'static str {
     match refusal {
-        LinkRefusal::Malformed => "it is cut or altered, or was made with another cookie key",
-        LinkRefusal::Unknown => "it is expired, spent or unknown",
-        LinkRefusal::Unreadable => "its record is damaged, or its encryption key was removed",
-        LinkRefusal::OtherPurpose => "it was issued for another purpose",
-        LinkRefusal::UserGone => "`Users::load` does not find its user",
-        LinkRefusal::UserChanged => "the user's stamp or address changed",
-        LinkRefusal::SafeMethod => "a `GET` or `HEAD` cannot spend it",
-        LinkRefusal::CrossOrigin => "the request is not from the application's own pages",
+        LinkRefusal::Malformed => {
+            "the token is truncated or altered, or was issued with a different cookie key"
+        }
+        LinkRefusal::Unknown => "the token is expired, already used or unknown",
+        LinkRefusal::Unreadable => {
+            "the stored record is corrupt, or its encryption key was removed"
+        }
+        LinkRefusal::OtherPurpose => "the token was issued for a different purpose",
+        LinkRefusal::UserGone => "`Users::load` did not find the user",
+        LinkRefusal::UserChanged => "the user's stamp or address has changed",
+        LinkRefusal::SafeMethod => "`GET` and `HEAD` requests cannot redeem a link",
+        LinkRefusal::CrossOrigin => "the request failed the CSRF check",
     }
 }

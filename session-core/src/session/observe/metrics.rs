@@ -182,7 +182,7 @@ impl Sessions {
         match with_timeout(scan.estimate(0..=u16::MAX), self).await {
             Ok(estimate) => estimate,
             Err(error) => {
-                tracing::debug!(%error, "the number of sessions could not be estimated");
+                tracing::debug!(%error, "failed to estimate the number of sessions");
                 None
             }
         }
@@ -224,19 +224,19 @@ fn register_counters() {
 
 fn describe_metrics() {
     describe_counter!("session_events_total", "Session events by kind");
-    describe_histogram!("session_store_call_seconds", "Time of the store's calls");
-    describe_counter!(
-        "session_store_errors_total",
-        "Calls of the store that failed"
-    );
+    describe_histogram!("session_store_call_seconds", "Duration of store calls");
+    describe_counter!("session_store_errors_total", "Failed store calls");
     describe_counter!(
         "session_store_abandoned_total",
-        "Calls of the store whose caller left before the reply"
+        "Store calls that were cancelled before the reply arrived"
     );
-    describe_gauge!("session_store_reachable", "0 while sessions cannot be read");
+    describe_gauge!(
+        "session_store_reachable",
+        "1 if sessions can be read from the store, otherwise 0"
+    );
     describe_gauge!(
         "session_store_fullness",
-        "How full the store is, from 0 to 1"
+        "Fraction of the store's capacity in use, from 0 to 1"
     );
     describe_gauge!("session_store_sessions", "Sessions in the store");
 }

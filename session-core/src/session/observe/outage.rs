@@ -47,9 +47,9 @@ impl Operation {
     const fn effect(self) -> &'static str {
         match self {
             Self::Read => "sessions cannot be read",
-            Self::Change => "sessions cannot be changed",
-            Self::SignIn => "nobody can sign in",
-            Self::Visitor => "new visitors get no session",
+            Self::Change => "sessions cannot be updated",
+            Self::SignIn => "users cannot sign in",
+            Self::Visitor => "anonymous sessions cannot be created",
         }
     }
 }
@@ -159,7 +159,7 @@ impl OutageReport {
                 calls,
             } => tracing::info!(
                 target: TARGET,
-                "the session store works again: {calls} calls failed since {since}, within {} s",
+                "the session store has recovered: {calls} calls failed since {since}, over {} s",
                 lasted.as_secs()
             ),
         }
@@ -388,8 +388,8 @@ mod tests {
             (61, Read, None),
         ];
         let full = [
-            "new visitors get no session: redis store: full",
-            "nobody can sign in: redis store: full",
+            "anonymous sessions cannot be created: redis store: full",
+            "users cannot sign in: redis store: full",
         ];
         assert_eq!(reported(&calls), full);
 
@@ -425,7 +425,7 @@ mod tests {
             (700, Read, None),
         ]);
 
-        assert!(reported[1].contains("configuration refused"));
+        assert!(reported[1].contains("configuration error"));
         assert_eq!(reported.len(), 3);
     }
 

@@ -49,7 +49,7 @@ impl SizeLog {
             %error,
             limit,
             skipped,
-            "an entry was refused, because it does not fit into its session"
+            "rejected an entry that exceeds the session's size limits"
         );
     }
 
@@ -61,7 +61,7 @@ impl SizeLog {
             target: TARGET,
             error = error as &dyn Error,
             skipped,
-            "the store refused a write, because it does not fit into its session"
+            "the store rejected a write that exceeds the session's size limits"
         );
     }
 
@@ -73,7 +73,7 @@ impl SizeLog {
             target: TARGET,
             step,
             skipped,
-            "entries were dropped, because they do not fit into the new session"
+            "dropped entries that exceed the new session's size limits"
         );
     }
 }

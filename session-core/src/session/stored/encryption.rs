@@ -7,8 +7,8 @@ use crate::session::sessions::Sessions;
 use crate::store::encryption::{self, Hidden};
 use crate::store::{ErrorKind, StoreError};
 
-const NO_KEY: &str = "its sessions are encrypted, and this server has no key: put `Encrypted` of \
-                      `store-layers` in front of the store";
+const NO_KEY: &str = "its sessions are encrypted, but this server has no key: configure the \
+    encryption key by wrapping the store in `store_layers::Encrypted`";
 
 impl Sessions {
     /// Checks whether the store is encrypted. Called by the cleanup and by every health check.
@@ -19,7 +19,7 @@ impl Sessions {
 
         // A process without cleanup is a tool, and reports the errors that it gets.
         if lacks_key && !lacked_key && self.shared.cleanup_interval.is_some() {
-            tracing::error!(target: TARGET, "the store is refused: {NO_KEY}");
+            tracing::error!(target: TARGET, "cannot use the store: {NO_KEY}");
         }
         Ok(hidden)
     }
@@ -48,7 +48,7 @@ impl Sessions {
     pub(crate) async fn refuse_encrypted(&self) -> StoreError {
         match self.check_encryption().await {
             Ok(Hidden::Nothing) => StoreError::new(self.store().facts().name, ErrorKind::Corrupt)
-                .because("it was encrypted with a key that is no longer in use"),
+                .because("the session was encrypted with a key that is no longer in use"),
             Ok(Hidden::Values | Hidden::Users) => self.no_key(),
             Err(error) => error,
         }

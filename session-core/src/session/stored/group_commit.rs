@@ -153,7 +153,7 @@ impl Sessions {
     fn busy(&self) -> StoreError {
         StoreError::new(self.store().facts().name, ErrorKind::Unavailable)
             .contention()
-            .because("earlier changes of the session are still waiting for the store")
+            .because("earlier writes to this session are still pending")
     }
 }
 

@@ -156,7 +156,9 @@ impl Sessions {
                 }
                 Loaded::Refused(..) if may_lag => {
                     let error = StoreError::new(facts.name, ErrorKind::Uncertain);
-                    return Err(error.because("the parent session does not name this one yet"));
+                    return Err(error.because(
+                        "the parent session's link to this session has not been replicated yet",
+                    ));
                 }
                 Loaded::Refused(..) | Loaded::Gone(_) => break,
             }

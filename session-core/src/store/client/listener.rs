@@ -55,7 +55,7 @@ pub trait Channel: Send + Sync + 'static {
 
     /// Logs the first of a series of failed attempts to connect.
     fn log_failure(&self, error: &StoreError) {
-        tracing::debug!(target: LOG_TARGET, %error, "the feed cannot connect; trying again");
+        tracing::debug!(target: LOG_TARGET, %error, "the change feed failed to connect; retrying");
     }
 }
 
@@ -141,7 +141,8 @@ impl<C: Channel> Listener<C> {
 
         let resumed = deadline.within(self.shared.leaves(State::Resuming)).await;
         resumed.ok_or_else(|| {
-            StoreError::new(C::STORE, ErrorKind::Unavailable).because("the feed is not connected")
+            StoreError::new(C::STORE, ErrorKind::Unavailable)
+                .because("the change feed is not connected")
         })
     }
 }

@@ -23,7 +23,7 @@ const SLOW: Duration = Duration::from_millis(100);
 /// The time for which the result of a slow lookup is cached. Its callers may all have timed out.
 const CACHE_TIME: Duration = Duration::from_secs(30);
 
-const INTERRUPTED: &str = "the lookup of the login was interrupted";
+const INTERRUPTED: &str = "the credentials lookup was interrupted";
 
 /// The error of an application's function that looks up a login.
 pub type LookupError = Box<dyn Error + Send + Sync>;
@@ -171,7 +171,7 @@ impl LoginProvider {
             .run(HOME_TIMEOUT, async move { (shared.lookup)().await });
 
         let finished = Deadline::after(TIMEOUT).within(lookup).await;
-        let result = finished.ok_or("the lookup of the login timed out")?;
+        let result = finished.ok_or("the credentials lookup timed out")?;
         let login = result.ok_or(INTERRUPTED)??;
 
         let entry = (login.clone(), Deadline::after(CACHE_TIME));

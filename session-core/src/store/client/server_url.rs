@@ -2,7 +2,7 @@
 //! must not reveal a password, even one that a typo has moved into another part of the URL.
 
 /// The refusal of a URL with a fragment.
-pub const FRAGMENT: &str = "the URL has a #, which hides what follows: write it as %23";
+pub const FRAGMENT: &str = "the URL contains a #, so the rest would be ignored: encode it as %23";
 
 /// Returns the name of the store that a lowercase scheme belongs to.
 #[must_use]
@@ -30,7 +30,7 @@ pub fn check_scheme(url: &str, own: &str) -> Result<(), String> {
     let (scheme, _) = url.split_once("://").unwrap_or_default();
     match store_of(&scheme.trim().to_ascii_lowercase()) {
         Some(other) if other != own => Err(format!(
-            "the URL is for another store: open it with store-{other} or store-url"
+            "the URL is for a different backend: open it with store-{other} or store-url"
         )),
         _ => Ok(()),
     }
@@ -42,13 +42,13 @@ pub fn check_scheme(url: &str, own: &str) -> Result<(), String> {
 pub fn fault(url: &str, scheme: &str) -> Option<String> {
     let problem = |why: &str| Some(why.to_owned());
     let Some((_, rest)) = url.split_once("://") else {
-        return Some(format!("the URL does not begin with {scheme}://"));
+        return Some(format!("the URL must start with {scheme}://"));
     };
 
     let (login_and_host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
     let host = login_and_host.rsplit('@').next().unwrap_or_default();
     if host.contains(',') {
-        return problem("the URL names several hosts: give the one of the primary");
+        return problem("multiple hosts in the URL are not supported: specify only the primary");
     }
 
     // If a password has a `/`, `?` or `#`, the user name reads as the host, and the beginning of
@@ -57,16 +57,18 @@ pub fn fault(url: &str, scheme: &str) -> Option<String> {
     let is_port = port.parse::<u16>().is_ok() || !host.contains(':') || host.ends_with([']', ':']);
     if is_port && has_stray_password(path) {
         problem(
-            "the URL has a password inside another part: write ? before the first option, and & between options",
+            "the URL has a misplaced password option: put ? before the first option, and & \
+             between options",
         )
     } else if is_port {
         None
     } else if path.contains('@') {
         problem(
-            "the password in the URL has special characters: write / as %2F, ? as %3F, # as %23, @ as %40 and % as %25",
+            "the password in the URL must be percent-encoded: write / as %2F, ? as %3F, # as %23, \
+             @ as %40 and % as %25",
         )
     } else {
-        problem("the port in the URL is not a number up to 65535")
+        problem("invalid port in the URL: expected a number up to 65535")
     }
 }
 
@@ -116,11 +118,9 @@ pub fn obey_options<M: Copy>(
     for (number, (name, value)) in (1..).zip(options) {
         let mode = apply(name, value).map_err(|why| {
             if may_be_password {
-                format!(
-                    "option {number} of the URL {why}; in a password, write ? as %3F and & as %26"
-                )
+                format!("URL option {number} {why}; in a password, encode ? as %3F and & as %26")
             } else {
-                format!("the URL's option {name:?} {why}")
+                format!("URL option {name:?} {why}")
             }
         })?;
 
@@ -131,7 +131,7 @@ pub fn obey_options<M: Copy>(
     let is_turned_off = modes.iter().any(|(mode, _)| rank(*mode) == 0);
     match modes.into_iter().max_by_key(|(mode, _)| rank(*mode)) {
         Some((mode, name)) if is_turned_off && rank(mode) > 0 => Err(format!(
-            "the URL's option {name:?} asks for TLS, and another turns TLS off: remove one of them"
+            "URL option {name:?} enables TLS, but another option turns it off: remove one of them"
         )),
         strictest => Ok(strictest.map(|(mode, _)| mode)),
     }

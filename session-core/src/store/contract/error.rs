@@ -241,12 +241,14 @@ impl fmt::Display for StoreError {
             ErrorKind::Unavailable if self.is_contention => "the session is busy",
             ErrorKind::Unavailable if self.is_overload => "overloaded",
             ErrorKind::Unavailable => "out of reach",
-            ErrorKind::Uncertain => "a part that may hold the session does not answer",
+            ErrorKind::Uncertain => "a node or shard that may hold the session is not responding",
             ErrorKind::Corrupt => "stored data cannot be read",
-            ErrorKind::Newer => "only the newer release that wrote the stored data can read it",
+            ErrorKind::Newer => {
+                "the stored data was written by a newer release, and this one cannot read it"
+            }
             ErrorKind::TooLarge => "the session is too large",
             ErrorKind::Full => "full",
-            ErrorKind::Config => "configuration refused",
+            ErrorKind::Config => "configuration error",
         };
         write!(f, "{} store: {problem}", self.store)?;
         if let Some(details) = &self.details
@@ -270,12 +272,12 @@ impl Error for StoreError {
 
 /// The reason why a stored record cannot be read: it is damaged, or a newer release wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the stored record cannot be read: {0}")]
+#[error("cannot decode the stored record: {0}")]
 pub struct Corrupt(pub(in crate::store) &'static str);
 
 impl Corrupt {
     /// The record has a layout that only a newer release knows.
-    pub(in crate::store) const NEWER: Self = Self("a newer release wrote it");
+    pub(in crate::store) const NEWER: Self = Self("written by a newer release");
 }
 
 /// Leaves a session that cannot be read out of a list, and logs it.
@@ -294,7 +296,7 @@ pub fn skip_corrupt<T>(
                 target: LOG_TARGET,
                 session = %id,
                 error,
-                "a stored session cannot be read; lists leave it out"
+                "skipping an unreadable session in a listing"
             );
             Ok(None)
         }

@@ -89,7 +89,7 @@ impl StoreFacts {
             Ok(())
         } else {
             Err(StoreError::new(self.name, ErrorKind::Config)
-                .because("the session's id is not in the shard of its subject"))
+                .because("the session id does not match its subject's shard"))
         }
     }
 

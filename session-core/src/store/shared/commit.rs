@@ -312,7 +312,7 @@ async fn step<S: Server, T>(
     }
 
     let overtaken = StoreError::new(server.facts().name, ErrorKind::Unavailable)
-        .because("other calls kept changing the same sessions");
+        .because("too many concurrent updates to the same sessions");
     Err(contention.classify(overtaken, deadline))
 }
 

@@ -333,9 +333,9 @@ async fn a_fetch_outlives_the_request_that_caused_it() {
 async fn a_failed_fetch_leaves_the_keys_and_asks_the_provider_to_retry() {
     let key = Provider::default();
     for (delay, document, cause) in [
-        (SECOND * 4, Ok(key.keys("2")), "timeout"),
+        (SECOND * 4, Ok(key.keys("2")), "timed out"),
         (SECOND, Err("connection refused"), "connection refused"),
-        (SECOND, Ok("<html>".to_owned()), "not a JSON Web Key"),
+        (SECOND, Ok("<html>".to_owned()), "invalid JSON Web Key"),
         (SECOND, Ok(NO_KEYS.to_owned()), "empty"),
     ] {
         let world = World::new();
@@ -428,7 +428,7 @@ async fn the_log_names_the_cause_in_one_short_line() {
         ),
         ("iss", json!(long), r#""a\nb\u{1b}\u{202e}ccc"#),
         ("aud", json!(["other-client"]), "other-client"),
-        ("nonce", json!("n"), "it has a `nonce`"),
+        ("nonce", json!("n"), "must not contain a `nonce`"),
         ("events", json!({}), "`events` is missing"),
         ("sub", json!(2482), "`sub` has the wrong type"),
         ("nbf", json!(world.now() + 100), "`nbf` is"),

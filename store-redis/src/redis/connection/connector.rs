@@ -96,7 +96,10 @@ impl Connector {
         let info: String = redis::from_redis_value(info.ok()?).ok()?;
 
         if ServerInfo::new(&info).is_replica() {
-            tracing::warn!(server = %address, "the address leads to a replica, too: use one that leads only to the master");
+            tracing::warn!(
+                server = %address,
+                "the address also routes to a replica: use one that routes only to the master"
+            );
             return None;
         }
         Some(socket)
@@ -242,7 +245,9 @@ impl Connector {
         }
         #[cfg(not(unix))]
         if address.is_socket() {
-            return Err(config("this system has no Unix sockets: use redis://host"));
+            return Err(config(
+                "Unix sockets are not supported on this platform: use redis://host",
+            ));
         }
 
         let opened = match address.resolved {

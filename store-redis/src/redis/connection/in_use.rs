@@ -72,7 +72,9 @@ impl InUse {
 
         match &warning {
             Some(warning) if has_changed => tracing::error!(%server, "{warning}"),
-            None if has_changed => tracing::info!(%server, "the server keeps all sessions again"),
+            None if has_changed => {
+                tracing::info!(%server, "the server's maxmemory-policy is acceptable again")
+            }
             _ => {}
         }
         warning
@@ -101,7 +103,7 @@ mod tests {
 
         for _ in 0..3 {
             let warning = check_eviction(&one, "allkeys-lru").unwrap();
-            assert!(warning.contains("use noeviction"));
+            assert!(warning.contains("set it to noeviction"));
             assert_eq!((check_eviction(&other, "noeviction"), lines()), (None, 1));
         }
 

@@ -169,7 +169,7 @@ async fn renew_login(
         let deadline = Deadline::after(traffic.reply_timeout);
         // The outer `None` is a timeout, the inner one a failure of the provider or of `AUTH`.
         if deadline.within(renewing).await != Some(Some(())) {
-            tracing::warn!("the login to Redis could not be renewed; trying again in a minute");
+            tracing::warn!("failed to re-authenticate with Redis; retrying in a minute");
         }
     }
 }

@@ -32,7 +32,7 @@ impl Keys {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._:-/".contains(&byte);
         if prefix.is_empty() || prefix.len() > LONGEST || !prefix.bytes().all(is_plain) {
             return Err(format!(
-                "a prefix is 1 to {LONGEST} ASCII letters, digits, or any of . _ : - /"
+                "the key prefix must be 1 to {LONGEST} ASCII letters, digits, or any of . _ : - /"
             ));
         }
         Ok(Self {

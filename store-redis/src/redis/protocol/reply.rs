@@ -110,8 +110,9 @@ pub(crate) fn loaded(value: Value, now: Option<Timestamp>) -> Result<LoadOutcome
     };
 
     let Some(ended) = ended(rest) else {
-        return Err(StoreError::new(NAME, ErrorKind::Corrupt)
-            .because("the tombstone of an ended session is truncated"));
+        return Err(
+            StoreError::new(NAME, ErrorKind::Corrupt).because("truncated session tombstone")
+        );
     };
     Ok(match now {
         Some(now) if now >= ended.at + REMEMBERED => LoadOutcome::Absent,

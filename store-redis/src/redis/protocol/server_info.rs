@@ -106,7 +106,8 @@ impl<'a> ServerInfo<'a> {
         if self.version("redis_version") < Some(OLDEST) {
             let version = self.get("redis_version").unwrap_or_default();
             return Err(config(format!(
-                "the server's version {version} is older than 6.2 (on Azure, use Managed Redis)"
+                "server version {version} is not supported: 6.2 or newer is required (on Azure, \
+                 use Managed Redis)"
             )));
         }
 
@@ -120,9 +121,9 @@ impl<'a> ServerInfo<'a> {
         let is_cluster = self.number("cluster_enabled") == Some(1);
         if is_cluster != needs_cluster {
             let why = if is_cluster {
-                "the server is a node of a cluster: use a URL that begins with redis-cluster://"
+                "the server is a Redis Cluster node: use a redis-cluster:// URL"
             } else {
-                "the server is not a node of a cluster"
+                "the server is not in cluster mode"
             };
             return Err(config(why));
         }
@@ -139,19 +140,25 @@ impl<'a> ServerInfo<'a> {
         }
 
         Some(match policy {
-            "unknown" => "the server does not report its maxmemory-policy: if it is noeviction, use `allow_eviction(\"unknown\")`, \
-                or give store-url `allow_eviction=unknown`"
-                .to_owned(),
-            _ => format!("maxmemory-policy is {policy}, which silently drops sessions: use noeviction, or \
-                accept that with `allow_eviction` where it is fixed, as on ElastiCache Serverless"),
+            "unknown" => {
+                "the server does not report its maxmemory-policy: if it is noeviction, set \
+                 `allow_eviction=unknown` in the URL (with store-url), or call \
+                 `allow_eviction(\"unknown\")`"
+                    .to_owned()
+            }
+            _ => format!(
+                "maxmemory-policy is {policy}, which silently drops sessions: set it to \
+                 noeviction. If it cannot be changed, as on ElastiCache Serverless, accept the \
+                 risk with `allow_eviction` (a store-url option or builder method)"
+            ),
         })
     }
 
     /// Returns a warning about a service that is known not to be linearizable.
     pub(crate) fn weak_consistency(&self) -> Option<&'static str> {
         self.get("upstash_version").and(Some(
-            "Upstash may read from replicas that lag behind: a new session can be missed, and one \
-             that has ended can still be accepted",
+            "Upstash may read from lagging replicas: a new session may not be found, and an ended \
+             one may still be accepted",
         ))
     }
 

@@ -136,7 +136,7 @@ impl Client {
                 }
                 // The last try must leave time for its reply, or nobody would know its outcome.
                 Failure::TryAgain if deadline <= Deadline::after(self.timeout / 4) => {
-                    let why = "its keys are on two nodes while their slot moves";
+                    let why = "the keys are split between two nodes during a slot migration";
                     return Err(unavailable(why).contention());
                 }
                 Failure::TryAgain => {
@@ -167,7 +167,7 @@ impl Client {
             }
         }
 
-        Err(unavailable("too many redirections between nodes"))
+        Err(unavailable("too many cluster redirections"))
     }
 
     /// The node that serves a slot. Futures that are rarely needed are boxed, here and below, which
@@ -246,7 +246,12 @@ impl Client {
                 .map(|node| Box::pin(node.connection(&self.connector)));
             if !masters.is_empty() && select_ok(opening).await.is_ok() {
                 let missing = self.node_for(slot).await?.address().await?;
-                tracing::warn!(server = %missing, %error, "until this master answers, nobody can sign in through this process");
+                tracing::warn!(
+                    server = %missing,
+                    %error,
+                    "a master is unreachable: sign-ins through this process will fail until it \
+                     responds"
+                );
                 return Ok(());
             }
         }
@@ -359,9 +364,9 @@ impl Client {
         match (&self.servers, there.seen_from(here.address())) {
             (Servers::Cluster(cluster), Some(address)) => Ok((cluster, address)),
             (Servers::Cluster(_), None) => Err(unavailable(
-                "a node redirects to another one without its address",
+                "received a cluster redirection without a target address",
             )),
-            (Servers::One(_), _) => Err(config("the server is a node of a cluster")),
+            (Servers::One(_), _) => Err(config("the server is a Redis Cluster node")),
         }
     }
 }

@@ -74,7 +74,7 @@ impl Cluster {
 
         self.refresh(connector).await?;
         self.known_master_of(slot)
-            .ok_or_else(|| unavailable("no node of the cluster serves the slot"))
+            .ok_or_else(|| unavailable("no cluster node serves the hash slot"))
     }
 
     /// The node that has taken over a slot from one that cannot be reached, if there is one.
@@ -136,7 +136,7 @@ impl Cluster {
                 seed_count: 0,
                 queries: JoinSet::new(),
                 views: Vec::new(),
-                failure: unavailable("no node of the cluster is known"),
+                failure: unavailable("no known cluster nodes"),
             };
             let mut view = survey.run(masters, &identity.seeds, replicas).await?;
 
@@ -164,7 +164,7 @@ impl Identity {
         address: &Address,
         connector: &Connector,
     ) -> Result<Connection, StoreError> {
-        let foreign = || format!("{address} leads to an empty node, or to one of another cluster");
+        let foreign = || format!("the node at {address} is empty or belongs to another cluster");
         // The other nodes have noticed it, and list the master without an address.
         if address.port == 0 {
             return Err(unavailable(foreign()));
@@ -287,7 +287,9 @@ impl Survey {
         match choose(&self.known, &self.views, self.seed_count) {
             Some(choice) => Ok(choice.view.clone()),
             None if self.views.is_empty() => Err(self.failure),
-            None => Err(unavailable("some of the addresses lead to another cluster")),
+            None => Err(unavailable(
+                "some of the addresses belong to another cluster",
+            )),
         }
     }
 
@@ -346,7 +348,9 @@ async fn query_view(
 
     // It was removed from the cluster, or has not joined it yet.
     if view.slot_map.ranges().is_empty() {
-        return Err(unavailable(format!("the node {address} knows no slots")));
+        return Err(unavailable(format!(
+            "the node {address} reports no slot assignments"
+        )));
     }
     Ok(view)
 }

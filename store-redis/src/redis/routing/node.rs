@@ -84,7 +84,11 @@ impl Node {
             if let Some(last) = last.filter(|last| last.address() != connection.address()) {
                 let from = last.address();
                 let to = connection.address();
-                tracing::warn!(%from, %to, "Redis has failed over: the sentinels name another master");
+                tracing::warn!(
+                    %from,
+                    %to,
+                    "Redis has failed over: the sentinels report a new master"
+                );
             }
             Ok(connection)
         };

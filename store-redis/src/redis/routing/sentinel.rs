@@ -186,8 +186,8 @@ fn read_number(reply: &RedisResult<Value>, name: &str) -> Option<u64> {
 fn read_master(reply: RedisResult<Value>) -> Result<Address, StoreError> {
     let reply = reply.map_err(|error| {
         let why = format!(
-            "the sentinels have users of their own: call `sentinel_login`, or give store-url \
-             `sentinel_password`: {error}"
+            "Sentinel authentication requires separate credentials: set `sentinel_password` in \
+             the URL (with store-url), or call `sentinel_login`: {error}"
         );
         match of_connecting(error) {
             refused if refused.kind() == ErrorKind::Config => refused.because(why),
@@ -196,7 +196,9 @@ fn read_master(reply: RedisResult<Value>) -> Result<Address, StoreError> {
     })?;
 
     if reply == Value::Nil {
-        return Err(config("the sentinels know no master of this name"));
+        return Err(config(
+            "the sentinels do not monitor a master with this name",
+        ));
     }
     let (host, port) = <(String, u16)>::from_redis_value(reply).map_err(unavailable)?;
     Ok(Address::new(&host, port))

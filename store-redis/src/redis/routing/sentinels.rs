@@ -127,7 +127,7 @@ impl Sentinels {
         match self.elect(last).await {
             Election::Master(master) => Ok(master),
             Election::Disputed(disagreement) => Err(unavailable(disagreement)),
-            Election::NoAnswer => Err(unavailable("no sentinel answers")),
+            Election::NoAnswer => Err(unavailable("no sentinel is responding")),
         }
     }
 
@@ -215,7 +215,7 @@ impl Sentinels {
             .collect();
 
         let mut answered = HashSet::new();
-        let mut failure = unavailable("no sentinel is known");
+        let mut failure = unavailable("no known sentinels");
         while let Some(answer) = asking.next().await {
             match answer {
                 Ok(voter) => answered.extend([voter]),
@@ -335,8 +335,8 @@ impl Sentinels {
             self.single_warning.call_once(|| {
                 tracing::warn!(
                     sentinel = %only.address,
-                    "the URL reaches only one of several sentinels, which is trusted even if it \
-                     is wrong: list them all, or on Kubernetes use their headless Service"
+                    "the URL reaches only one of several sentinels, so its replies cannot be \
+                     cross-checked: list them all, or on Kubernetes use their headless Service"
                 );
             });
         }
@@ -425,7 +425,7 @@ fn describe_disagreement(sentinels: &[Arc<Sentinel>], reports: &[Report]) -> Opt
         .zip(reports)
         .filter_map(|(sentinel, report)| {
             Some(format!(
-                "{} names {}",
+                "{} reports {}",
                 sentinel.address.resolved?, report.master
             ))
         });

@@ -39,7 +39,7 @@ impl<T: Clone + Send + Sync + 'static> SingleFlight<T> {
             .await
             .ok()
             .and_then(|result| result.clone());
-        result.unwrap_or_else(|| Err(unavailable("the runtime has ended")))
+        result.unwrap_or_else(|| Err(unavailable("the async runtime has shut down")))
     }
 
     fn flight(

@@ -107,7 +107,7 @@ async fn replace_the_passkey(live: &Deployment, tab: &Tab, laptop: Authenticator
          requests === 1"
     );
     assert!(tab.holds(&twice).await);
-    tab.says("The passkey is removed").await;
+    tab.says("The passkey was removed").await;
     tab.shows("document.querySelectorAll('li').length === 1")
         .await;
 }

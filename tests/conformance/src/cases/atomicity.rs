@@ -161,7 +161,7 @@ fn is_whole(record: &Record) {
     let first = values.next();
     assert!(
         values.all(|value| Some(value) == first) && [0, 8].contains(&record.entries().count()),
-        "half a change was read: {:?}",
+        "read a partially applied change: {:?}",
         record.entries().collect::<Vec<_>>()
     );
 }
@@ -248,7 +248,7 @@ async fn clause_06_a_dropped_sign_in_is_listed_exactly_if_it_lives(given: Contex
 
     let given = &given;
     let ids = &ids;
-    comes_to_hold("sessions that live and those listed differ", || async {
+    comes_to_hold("the listed sessions differ from the live ones", || async {
         given.listed(&subject).await == sorted(live_among(given, ids).await)
     })
     .await;
@@ -256,7 +256,7 @@ async fn clause_06_a_dropped_sign_in_is_listed_exactly_if_it_lives(given: Contex
     let live = live_among(given, ids).await;
     let ended = given.store().revoke(&subject, None).await.unwrap();
     let all_ended = live.iter().all(|id| ended.contains(id));
-    assert!(all_ended, "revoking ends what lives");
+    assert!(all_ended, "a revoke ends all live sessions");
     expect_eq!(live_among(given, ids).await, []);
 }
 
@@ -292,7 +292,7 @@ async fn clause_06_a_dropped_revoke_ends_all_or_none(given: Context) {
 
         let given = &given;
         let ids = &ids;
-        let halved = "a dropped revoke ended some sessions, and not others";
+        let halved = "a cancelled revoke ended some sessions, but not others";
         comes_to_hold(halved, || async {
             let live = live_among(given, ids).await.len();
             (live == 0 || live == ids.len()) && given.listed(&subject).await.len() == live
@@ -312,7 +312,7 @@ async fn clause_06_a_dropped_delete_ends_a_session_wholly_or_not_at_all(given: C
 
     let given = &given;
     let ids = &ids;
-    comes_to_hold("sessions that live and those listed differ", || async {
+    comes_to_hold("the listed sessions differ from the live ones", || async {
         given.listed(&subject).await == sorted(live_among(given, ids).await)
     })
     .await;

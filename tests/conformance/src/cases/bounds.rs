@@ -45,7 +45,7 @@ async fn clause_14_a_value_of_1_mib_is_legal(given: Context) {
     let record = given.load(id).await.live();
     assert!(
         record.get("a") == Some(value.as_str()),
-        "1 MiB came back otherwise"
+        "a 1 MiB value did not round-trip"
     );
     given.delete(id).await;
 }
@@ -91,7 +91,7 @@ async fn is_legal(given: &Context, session_bytes: usize, value_bytes: usize) {
         let came_back = record.entries().eq(entries
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str())));
-        assert!(came_back, "{session_bytes} bytes came back otherwise");
+        assert!(came_back, "{session_bytes} bytes did not round-trip");
         expect_eq!(given.delete(id).await, true);
     }
 }
@@ -104,11 +104,11 @@ async fn clause_14_a_session_at_the_stated_bounds_is_legal(given: Context) {
     let bounds = given.store().facts().bounds;
     assert!(
         bounds.value_bytes >= 1 << 20,
-        "a value of 1 MiB is legal everywhere"
+        "every store must accept a 1 MiB value"
     );
     assert!(
         bounds.session_bytes >= 4 << 20,
-        "a session of 4 MiB is legal everywhere"
+        "every store must accept a 4 MiB session"
     );
 
     is_legal(&given, bounds.session_bytes, bounds.value_bytes).await;

@@ -184,7 +184,9 @@ async fn clause_01_of_concurrent_sign_ins_and_creates_on_one_id_exactly_one_wins
                     {
                         SignInOutcome::Admitted { record, .. } => Some(record),
                         SignInOutcome::Exists => None,
-                        other => panic!("a sign-in on one id with others: {other:?}"),
+                        other => panic!(
+                            "unexpected outcome of concurrent sign-ins with one id: {other:?}"
+                        ),
                     }
                 }
             }

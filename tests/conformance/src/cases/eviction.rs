@@ -54,7 +54,7 @@ async fn clause_11_a_session_and_its_predecessor_count_as_one(given: Context) {
         let other = presented(&given, &subject, None).await;
 
         let (after, ended) = replace(&given, &subject, before.id, limit).await;
-        expect_eq!(ended, [], "the predecessor's place is the new one's");
+        expect_eq!(ended, [], "the new session takes its predecessor's slot");
 
         let all = sorted([before.id, other.id, after]);
         expect_eq!(given.listed(&subject).await, all);

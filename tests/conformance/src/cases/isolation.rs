@@ -145,9 +145,9 @@ async fn clause_15_a_neighbour_scans_its_own_sessions_only(given: Context) {
     let here: Vec<_> = seen_here.iter().map(|(id, _)| *id).collect();
 
     let is_complete = there.contains(&theirs) && here.contains(&ours);
-    assert!(is_complete, "a scan lacks a session of its own store");
+    assert!(is_complete, "a scan is missing a session of its own store");
     let is_isolated = !there.contains(&ours) && !here.contains(&theirs);
-    assert!(is_isolated, "a scan has a session of the other store");
+    assert!(is_isolated, "a scan returned a session of the other store");
 }
 
 async fn clause_15_a_neighbours_feed_tells_of_its_own_sessions_only(given: Context) {
@@ -291,7 +291,7 @@ async fn facts_state_what_the_store_is(given: Context) {
         expect_eq!(
             facts.consistency,
             given.consistency,
-            "Suite::consistency says otherwise"
+            "the store's consistency differs from Suite::consistency"
         );
         expect_eq!(facts.sharding, given.store().facts().sharding);
         expect_eq!(facts.bounds, given.store().facts().bounds);
@@ -308,6 +308,6 @@ async fn facts_state_what_the_store_is(given: Context) {
     }
     assert!(
         std::error::Error::source(&error).is_some(),
-        "the reason stays as the source"
+        "the error keeps its cause as its source"
     );
 }

@@ -133,7 +133,7 @@ async fn clause_10_a_list_has_no_entries_of_the_application_however_large(given:
         .collect();
     assert!(
         listed == expected,
-        "a list has other entries than the reserved ones"
+        "a listing contains entries other than the reserved ones"
     );
 
     // Every later scan would read them.
@@ -216,7 +216,7 @@ async fn clause_10_a_session_that_lives_throughout_is_in_every_list(given: Conte
         let unique = list.windows(2).all(|two| two[0] != two[1]);
         assert!(unique, "a session is listed twice");
         for id in &steady {
-            assert!(list.contains(id), "a session that lives was not listed");
+            assert!(list.contains(id), "a live session was not listed");
         }
     }
     expect_eq!(given.listed(&subject).await, sorted(steady));
@@ -246,7 +246,7 @@ async fn clause_10_a_session_is_listed_once_its_sign_in_has_returned(given: Cont
                 let id = user_of(&store, &subject).await;
                 assert!(
                     listed(&*other, &subject).await.contains(&id),
-                    "a list lacks a session whose `sign_in` had returned"
+                    "a listing is missing a session whose `sign_in` had returned"
                 );
             }
         }
@@ -270,7 +270,7 @@ async fn clause_10_a_session_is_not_listed_once_its_end_has_returned(given: Cont
                 expect_eq!(store.delete(id, Remember::Id).await.unwrap(), true);
                 assert!(
                     !listed(&*other, &subject).await.contains(&id),
-                    "a list has a session whose `delete` had returned"
+                    "a listing contains a session whose `delete` had returned"
                 );
             }
         }

@@ -130,7 +130,7 @@ fn follow(first: &Record, steps: Vec<Step>) -> Record {
     for _ in 0..count {
         let (change, previous, record) = by_previous
             .remove(&last.revision())
-            .expect("every change was applied to the record that another one left");
+            .expect("each change was applied on top of the previous one");
         expect_eq!(previous, last, "the record that a change was applied to");
 
         let entries: BTreeMap<_, _> = record.entries().collect();

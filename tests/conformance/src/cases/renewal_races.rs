@@ -43,7 +43,11 @@ async fn clause_09_of_concurrent_soft_renewals_exactly_one_mints(given: Context)
         .await;
 
         let minted: Vec<_> = minted.into_iter().flatten().collect();
-        expect_eq!(minted.len(), 1, "one renewal mints, the rest find it");
+        expect_eq!(
+            minted.len(),
+            1,
+            "one renewal creates the secret, and the others reuse it"
+        );
 
         let record = given.load(session.id).await.live();
         let hashes: Vec<_> = record.slots().map(|slot| slot.hash).collect();
@@ -95,7 +99,11 @@ async fn clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds(given: C
         .await;
 
         let issued: Vec<_> = issued.into_iter().flatten().collect();
-        expect_eq!(issued.len(), 1, "the others found their secret refused");
+        expect_eq!(
+            issued.len(),
+            1,
+            "the other renewals had their secret rejected"
+        );
 
         let record = given.load(session.id).await.live();
         let secrets = record.slots().map(|slot| (slot.hash, slot.state));
@@ -124,7 +132,7 @@ async fn clause_09_a_concurrent_presentation_promotes_once(given: Context) {
             .iter()
             .filter(|(before, after)| !before.slots().eq(after.slots()))
             .count();
-        expect_eq!(promoted, 1, "the first presentation promotes, no other");
+        expect_eq!(promoted, 1, "only the first use of a secret promotes it");
 
         let latest = given.load(session.id).await.live();
         let slot = latest.slots().next().unwrap();

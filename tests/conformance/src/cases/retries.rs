@@ -139,14 +139,14 @@ async fn clause_11_of_concurrent_tries_the_last_one_is_left(given: Context) {
                 {
                     SignInOutcome::Admitted { .. } => Some((ticket.attempt(), id)),
                     SignInOutcome::Revoked => None,
-                    other => panic!("a try among others: {other:?}"),
+                    other => panic!("unexpected outcome of a concurrent attempt: {other:?}"),
                 }
             }
         })
         .await;
 
         let last = admitted.into_iter().flatten().max().unwrap();
-        expect_eq!(last.0, 12, "the last try is always admitted");
+        expect_eq!(last.0, 12, "the last attempt is always admitted");
         expect_eq!(given.listed(&subject).await, [last.1]);
     }
 }

@@ -295,7 +295,7 @@ async fn clause_12_sign_ins_with_older_tickets_never_survive_a_concurrent_revoke
                 {
                     SignInOutcome::Admitted { .. } => vec![id],
                     SignInOutcome::Revoked => vec![],
-                    other => panic!("a sign-in among others: {other:?}"),
+                    other => panic!("unexpected outcome of a concurrent sign-in: {other:?}"),
                 }
             }
         })
@@ -312,7 +312,7 @@ async fn clause_12_sign_ins_with_older_tickets_never_survive_a_concurrent_revoke
         expect_eq!(
             ended,
             admitted,
-            "what was admitted before is what was ended"
+            "the revoke ended exactly the sessions admitted before it"
         );
         for id in admitted {
             given.load(id).await.ended();
@@ -349,7 +349,7 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
                 let admitted = match answer {
                     SignInOutcome::Admitted { .. } => true,
                     SignInOutcome::Revoked => false,
-                    other => panic!("a sign-in among others: {other:?}"),
+                    other => panic!("unexpected outcome of a concurrent sign-in: {other:?}"),
                 };
                 Some((ticket, id, admitted))
             }
@@ -361,7 +361,7 @@ async fn clause_12_a_session_made_during_a_revoke_lives_exactly_if_its_ticket_is
             let is_younger = ticket.fence() != before.fence();
             assert!(
                 admitted || !is_younger,
-                "a ticket of after the revoke was refused"
+                "a ticket issued after the revoke was refused"
             );
             if is_younger {
                 expected.push(id);

@@ -80,7 +80,7 @@ async fn clause_07_a_touch_never_moves_back(given: Context) {
         expect_eq!(
             record.last_seen_at(),
             seen,
-            "an older use moved the last one back"
+            "an older touch moved the last-used time backwards"
         );
         expect_eq!(given.load(id).await.live(), record);
     }

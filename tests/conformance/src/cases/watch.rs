@@ -221,7 +221,10 @@ async fn watch_tells_of_no_expiry(given: Context) {
     loop {
         match next(&mut feed).await {
             FeedItem::Ended(id) if id == last => break,
-            FeedItem::Ended(id) => assert!(!ids.contains(&id), "an expiry is no end"),
+            FeedItem::Ended(id) => assert!(
+                !ids.contains(&id),
+                "an expiry must not be reported as an ended session"
+            ),
             _ => {}
         }
     }

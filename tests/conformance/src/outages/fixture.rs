@@ -242,7 +242,7 @@ impl Fixture {
         tokio::select! {
             () = receiving => {}
             _ = tokio::time::timeout(RECOVERY, echoing) => {
-                panic!("the server is healthy, and the feed does not come back")
+                panic!("the server is healthy, but the feed did not reconnect")
             }
         }
     }
@@ -291,7 +291,7 @@ impl Fixture {
 
         tokio::time::timeout(RECOVERY, comparing)
             .await
-            .expect("the server is healthy again, and the store is not");
+            .expect("the server is healthy again, but the store did not recover");
     }
 
     /// Lets the same users use the application through another store.
@@ -325,7 +325,7 @@ impl Fixture {
             let is_there = user.is_in(&copy, oldest).await;
             assert!(
                 is_there,
-                "the backup lacks what was stored before it was made"
+                "the backup is missing data that was stored before it was taken"
             );
         }
 

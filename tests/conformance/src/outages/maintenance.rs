@@ -87,7 +87,7 @@ pub(super) async fn commits_that_hang_for_long(fixture: &mut Fixture) -> Scenari
     let connections = count(fixture).await?;
     assert!(
         connections < TOO_MANY,
-        "the server has {connections} connections of the store"
+        "the store has {connections} open connections to the server"
     );
 
     fixture.environment.end(Event::HungCommits).await;

@@ -453,7 +453,7 @@ impl Situation {
         let seen = self.run(start)?;
         if !seen.afterwards.are_quick() {
             let why = format!(
-                "the server is healthy, and users wait: {:?}",
+                "the server is healthy, but requests are slow: {:?}",
                 seen.afterwards
             );
             return Err(Outcome::Failed(why));
@@ -465,13 +465,13 @@ impl Situation {
 /// Fails if anybody was signed out during the outage, or got an error after it.
 fn judge(seen: Seen) -> Result<Seen, Outcome> {
     if seen.meanwhile.is_some_and(|answers| answers.sign_out()) {
-        let why = format!("meanwhile, users are signed out: {seen}");
+        let why = format!("users were signed out during the outage: {seen}");
         return Err(Outcome::Failed(why));
     }
 
     if !seen.afterwards.are_good() {
         let why = format!(
-            "the server is healthy, and users see: {:?}",
+            "the server is healthy, but users see: {:?}",
             seen.afterwards
         );
         return Err(Outcome::Failed(why));

@@ -116,8 +116,8 @@ impl User {
         let is_possible = stored.is_some_and(|value| self.possible.contains(&value));
         assert!(
             is_possible,
-            "the session has {stored:?}, and by the outcomes of its changes it has one of {:?}: a \
-             change was lost, or one was reported as not applied and is there",
+            "the session has {stored:?}, but the reported outcomes allow only {:?}: a change was \
+             lost, or was applied although reported as not applied",
             self.possible
         );
 
@@ -231,8 +231,8 @@ async fn answer<T>(
     let begun = SystemClock.now();
     let Ok(outcome) = tokio::time::timeout(longest, request).await else {
         panic!(
-            "a request did not end within {longest:?}, though each call has {limit:?}: the store \
-             has no timeout"
+            "a request did not finish within {longest:?}, although each call's timeout is \
+             {limit:?}: the store does not enforce its timeout"
         );
     };
 

@@ -18,9 +18,9 @@ impl Suite {
                 Some(gaps::TEST_CLOCK.reason)
             }
             Need::RunningClock if self.clock.is_some() => Some(gaps::RUNNING_CLOCK.reason),
-            Need::OneNode if self.is_across_nodes => Some(
-                "it is about calls at the same time, which are in one order through one node alone",
-            ),
+            Need::OneNode if self.is_across_nodes => {
+                Some("it tests concurrent calls, which are only linearizable through a single node")
+            }
             Need::Neighbour if self.neighbour.is_none() => Some(gaps::NEIGHBOUR.reason),
             Need::Workers if !self.has_workers => Some(gaps::WORKERS.reason),
             Need::Bounded if self.bounded.is_none() => Some(gaps::BOUNDED.reason),
@@ -38,16 +38,17 @@ impl Suite {
                 Some(gaps::SECOND_PROCESS.reason)
             }
             Need::Proxy if kind.is_none() => Some(gaps::PROXY.reason),
-            Need::Proxy if kind == Some(Kind::File) => Some("a store in a file has no network"),
+            Need::Proxy if kind == Some(Kind::File) => Some("a file-based store has no network"),
             Need::SecondProcess | Need::Proxy => self.lacks(Need::RunningClock),
-            Need::IdsAgain if self.consistency == Consistency::Eventual => {
-                Some("nodes of a cluster keep what they know of an id, which is used once anyway")
-            }
+            Need::IdsAgain if self.consistency == Consistency::Eventual => Some(
+                "cluster nodes remember an id after its session ends, and ids are never \
+                     reused anyway",
+            ),
             Need::OneInstant if self.consistency == Consistency::PerSession => {
-                Some("it is about calls on all sessions of a subject at one instant")
+                Some("it needs atomic calls across all sessions of a subject")
             }
             Need::OneLimit if self.consistency == Consistency::PerSession => Some(
-                "it is about a limit on all sessions of a subject, not on those in each of its stores",
+                "it needs one limit across all sessions of a subject, not one per underlying store",
             ),
             _ => None,
         }
@@ -78,7 +79,7 @@ pub(super) fn lacks(opened: &Opened, need: Need) -> Option<&'static str> {
     match need {
         Need::SecondHandle if opened.handles().len() < 2 => Some(gaps::SECOND_HANDLE.reason),
         Need::InjectedClock if !matches!(store.facts().clock, ClockSource::Process(_)) => {
-            Some("the store goes by its server's clock, which a test clock only stands in for")
+            Some("the store uses its server's clock, which a test clock can only simulate")
         }
         Need::Watch if abilities.watch.is_none() => Some("the store has no Watch"),
         Need::Scan if abilities.scan.is_none() => Some("the store has no Scan"),

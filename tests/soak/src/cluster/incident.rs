@@ -83,8 +83,9 @@ impl Incident {
         let outcome = story.await.and_then(|()| {
             let mut alarms = cluster.alarms();
             if self == Self::ForgottenInUpdate {
-                alarms
-                    .retain(|line| !line.starts_with("node 2") || !line.contains("stops serving"));
+                alarms.retain(|line| {
+                    !line.starts_with("node 2") || !line.contains("stopped serving")
+                });
             }
             ensure(alarms.is_empty(), &alarms.join("\n"))
         });

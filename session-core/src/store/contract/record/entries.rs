@@ -37,28 +37,28 @@ impl<'a> Entries<'a> {
         let entries = Self::new(block);
         let count = u32_at(block, 0);
         if block.len() < COUNT || entries.table.len() != count.saturating_mul(ROW) {
-            return Err(Corrupt("its entries are truncated"));
+            return Err(Corrupt("truncated entries"));
         }
 
         let text =
-            str::from_utf8(entries.data).map_err(|_| Corrupt("an entry is not UTF-8 text"))?;
+            str::from_utf8(entries.data).map_err(|_| Corrupt("invalid UTF-8 in an entry"))?;
         let mut last: Option<&str> = None;
         let mut end = 0;
         for row in 0..count {
             let (name_end, value_end) = entries.ends(row);
             if name_end < end || value_end < name_end {
-                return Err(Corrupt("its entries overlap"));
+                return Err(Corrupt("overlapping entries"));
             }
 
             // Each name and value must end at a character boundary.
             let (Some(name), Some(_)) = (text.get(end..name_end), text.get(name_end..value_end))
             else {
-                return Err(Corrupt("an entry is not UTF-8 text"));
+                return Err(Corrupt("invalid UTF-8 in an entry"));
             };
 
-            check_name(name).map_err(|_| Corrupt("the name of an entry is not valid"))?;
+            check_name(name).map_err(|_| Corrupt("invalid entry name"))?;
             if last.is_some_and(|last| sort_key(last.as_bytes()) >= sort_key(name.as_bytes())) {
-                return Err(Corrupt("its entries are out of order"));
+                return Err(Corrupt("entries out of order"));
             }
 
             last = Some(name);
@@ -68,7 +68,7 @@ impl<'a> Entries<'a> {
         if end == entries.data.len() {
             Ok(entries)
         } else {
-            Err(Corrupt("there are bytes after the last entry"))
+            Err(Corrupt("trailing bytes after the last entry"))
         }
     }
 

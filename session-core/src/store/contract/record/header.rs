@@ -58,17 +58,17 @@ impl Header {
         // The version comes first, because it determines what the other bytes mean.
         layout::check_version(bytes)?;
         if usize::from(layout::u8_at(bytes, at::SLOTS)) > layout::MAX_SLOTS {
-            return Err(Corrupt("it has more than four secrets"));
+            return Err(Corrupt("more than four secrets"));
         }
         let flags = layout::u8_at(bytes, at::FLAGS);
         if flags & !(layout::OWNER | layout::PREDECESSOR) != 0 || layout::u8_at(bytes, 3) != 0 {
-            return Err(Corrupt("it has unknown flags"));
+            return Err(Corrupt("unknown flags"));
         }
 
         let mut len = layout::owner_at(bytes);
         if layout::has_owner(bytes) {
-            let subject = layout::subject(bytes).ok_or(Corrupt("its subject is truncated"))?;
-            check_name(subject).map_err(|_| Corrupt("its subject is not a valid name"))?;
+            let subject = layout::subject(bytes).ok_or(Corrupt("truncated subject"))?;
+            check_name(subject).map_err(|_| Corrupt("invalid subject"))?;
             // The nonce (8 bytes), the attempt (4) and the length (1) precede the subject.
             len += 13 + subject.len();
         }
@@ -77,7 +77,7 @@ impl Header {
             len += 16;
         }
         if layout::entries_at(bytes) != len || bytes.len() < len {
-            return Err(Corrupt("its header is truncated"));
+            return Err(Corrupt("truncated header"));
         }
 
         // Durations share this bound, because "none" is stored as the largest instant.
@@ -100,7 +100,7 @@ impl Header {
         if are_slots && fixed.into_iter().all(is_instant) {
             Ok(())
         } else {
-            Err(Corrupt("its header contradicts itself"))
+            Err(Corrupt("inconsistent header"))
         }
     }
 

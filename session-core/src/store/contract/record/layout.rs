@@ -57,8 +57,8 @@ pub(super) mod at {
 pub(super) fn check_version(bytes: &[u8]) -> Result<(), Corrupt> {
     match u8_at(bytes, 0) {
         VERSION => Ok(()),
-        _ if bytes.len() < FIXED => Err(Corrupt("its header is truncated")),
-        0 => Err(Corrupt("it has no version")),
+        _ if bytes.len() < FIXED => Err(Corrupt("truncated header")),
+        0 => Err(Corrupt("missing version")),
         _ => Err(Corrupt::NEWER),
     }
 }

@@ -120,7 +120,7 @@ pub fn pack_secrets(secrets: &[Slot]) -> Vec<u8> {
 pub fn unpack_secrets(bytes: &[u8]) -> Result<Vec<Slot>, Corrupt> {
     let (packed, rest) = bytes.as_chunks::<SLOT>();
     if !rest.is_empty() || packed.len() > MAX_SLOTS {
-        return Err(Corrupt("its secrets are truncated"));
+        return Err(Corrupt("truncated secrets"));
     }
     if !packed.iter().all(|slot| layout::has_known_state(slot)) {
         return Err(Corrupt::NEWER);
@@ -129,7 +129,7 @@ pub fn unpack_secrets(bytes: &[u8]) -> Result<Vec<Slot>, Corrupt> {
     // Reading clamps times to `Timestamp::MAX`, so a later one packs differently.
     let slots: Vec<_> = packed.iter().map(layout::read_slot).collect();
     if pack_secrets(&slots) != bytes {
-        return Err(Corrupt("its secrets have times that no record has"));
+        return Err(Corrupt("secret timestamps out of range"));
     }
     Ok(slots)
 }

@@ -149,10 +149,10 @@ pub(super) fn is_truncated(row: &Row) -> bool {
 fn summary(facts: &StoreFacts, row: &Row) -> Result<Record, StoreError> {
     let summary = match row.data.split_first() {
         Some((&SESSION, beginning)) => Record::summary_of(beginning),
-        _ => Err(Corrupt("it is not a session")),
+        _ => Err(Corrupt("not a session row")),
     };
     summary
-        .and_then(|record| record.ok_or(Corrupt("it is truncated")))
+        .and_then(|record| record.ok_or(Corrupt("truncated row")))
         .map_err(|reason| StoreError::corrupt(facts.name, reason))
 }
 
@@ -161,7 +161,7 @@ pub(super) fn session(facts: &StoreFacts, row: &Row) -> Result<Option<Record>, S
     match row.data.split_first() {
         Some((&SESSION, record)) => Record::from_bytes(record).map(Some),
         Some((&(TOMBSTONE | FENCE), _)) => Ok(None),
-        _ => Err(Corrupt("it is of an unknown kind")),
+        _ => Err(Corrupt("unknown row type")),
     }
     .map_err(|reason| StoreError::corrupt(facts.name, reason))
 }

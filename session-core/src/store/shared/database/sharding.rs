@@ -69,8 +69,8 @@ impl<D: Database> DatabaseStore<D> {
 
         if stored != ours {
             return Err(refused().because(format!(
-                "the servers that share these sessions use another sharding key or version; \
-                 if none does any more, delete the row with the id {id}"
+                "sharding mismatch: other servers that share this store use a different sharding \
+                 key or version. If none of them still does, delete the row with the id {id}"
             )));
         }
         self.table_sharding

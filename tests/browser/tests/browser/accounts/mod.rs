@@ -54,7 +54,7 @@ async fn without_scripts_the_first_click_counts_and_the_page_says_so() {
         tab.open(&live.mail(ALICE, subject).await).await;
         choose(&tab, password).await;
         live.send_twice(&tab).await;
-        tab.says("the first click has saved what you entered").await;
+        tab.says("the first click saved what you entered").await;
 
         tab.submit("[href='/sign-in']").await;
         enter_login(&tab, password).await;
@@ -92,7 +92,7 @@ async fn a_typo_and_a_dead_link_do_not_lose_the_requested_page() {
     tab.submit("[href^='/sign-up']").await;
     tab.fill("[name=email]", "alice@a").await;
     tab.submit("button").await;
-    tab.says("Check your spelling").await;
+    tab.says("Check the spelling").await;
     tab.shows("(document.forms[0].email.value = '') === ''")
         .await;
     tab.fill("[name=email]", ALICE).await;
@@ -161,7 +161,7 @@ async fn change_the_password(live: &mut Deployment, tab: &Tab) {
     choose(tab, "frumious-bandersnatch").await;
     live.double_click(tab, "button").await;
 
-    tab.says("Your password is changed.").await;
+    tab.says("Your password has been changed.").await;
     live.mail(ALICE, "Your password was changed").await;
 }
 
@@ -231,7 +231,7 @@ async fn delete_the_account(live: &mut Deployment, tab: &Tab) {
     tab.fill("[name=current]", "frumious-bandersnatch").await;
     live.double_click(tab, "button").await;
 
-    tab.says("Your account is deleted").await;
+    tab.says("Your account has been deleted").await;
     live.mail(MOVED, "Your account was deleted").await;
     assert!(tab.cookies(&live.site.url("/")).await.is_empty());
 }
