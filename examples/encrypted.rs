@@ -41,7 +41,7 @@ async fn keep(session: Session, Form(note): Form<Note>) -> Result<Redirect, Erro
 }
 
 /// All servers have the same key, and the database does not. To hide who is signed in as well, add
-/// `hide_users()` and give the store a `Sharding::keyed`: see docs/encryption.md.
+/// `hide_users()` and give the store a `Sharding::keyed`: see docs/topics/encryption.md.
 pub fn encrypted(store: SqliteStore, key: EncryptionKey) -> Encrypted<SqliteStore> {
     Encrypted::builder(store, key).build()
 }

@@ -1,5 +1,6 @@
 //! Replaces a Django application without signing anybody out. The old application keeps running on
-//! an internal address, and says whose session a cookie opens: docs/moving-in.md has its view.
+//! an internal address, and says whose session a cookie opens: docs/migration/moving-in.md has its
+//! view.
 //!
 //! `cargo run --bin moving_in -- http://127.0.0.1:8000 sqlite://sessions.db 127.0.0.1:3000`
 //!

@@ -1,4 +1,4 @@
-//! Several tenants in one store, each on its own host. `docs/tenants.md` has the rules.
+//! Several tenants in one store, each on its own host. `docs/topics/tenants.md` has the rules.
 //! Run `cargo run --bin tenants [STORE_URL]`, and open <http://acme.localhost:3000> and
 //! <http://beta.localhost:3000>.
 //!

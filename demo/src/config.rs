@@ -56,7 +56,7 @@ pub struct Config {
 
     /// Encrypts stored sessions, including user names, with this key: 64 hexadecimal digits, from
     /// `openssl rand -hex 32`. It must be the same on all servers. To add or rotate it without
-    /// downtime, follow docs/rotate-keys.md.
+    /// downtime, follow docs/operations/rotate-keys.md.
     #[arg(long, value_name = "HEX")]
     pub encryption_key: Option<String>,
 

@@ -1,4 +1,4 @@
-# Three servers that keep the sessions themselves. docs/containers.md has the reasons for each setting.
+# Three servers that keep the sessions themselves. docs/operations/containers.md has the reasons for each setting.
 apiVersion: v1
 kind: Service
 metadata: {name: shop-nodes}

@@ -1,4 +1,5 @@
-//! `docs/api.md` lists every Cargo feature and every visible method of a session, and nothing else.
+//! `docs/reference/api.md` lists every Cargo feature and every visible method of a session, and
+//! nothing else.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-const PAGE: &str = include_str!("../../docs/api.md");
+const PAGE: &str = include_str!("../../docs/reference/api.md");
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 #[test]
@@ -50,7 +51,7 @@ fn assert_listed(listed: &BTreeSet<String>, offered: &BTreeSet<String>) {
     let stale: Vec<_> = listed.difference(offered).collect();
     assert!(
         missing.is_empty() && stale.is_empty(),
-        "docs/api.md lacks {missing:?}, and should not list {stale:?}"
+        "docs/reference/api.md lacks {missing:?}, and should not list {stale:?}"
     );
 }
 

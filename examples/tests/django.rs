@@ -1,4 +1,5 @@
-//! The Python of `docs/moving-in.md` works in real Django, beside the example `moving_in`.
+//! The Python of `docs/migration/moving-in.md` works in real Django, beside the example
+//! `moving_in`.
 
 #![allow(dead_code, reason = "the example has a `main` of its own")]
 
@@ -37,7 +38,7 @@ async fn both_applications_see_the_same_user_while_routes_move() {
 
     let output = Command::new("/usr/bin/python3")
         .args(["-c", include_str!("django_test.py"), &rust, &django])
-        .arg(include_str!("../../docs/moving-in.md"))
+        .arg(include_str!("../../docs/migration/moving-in.md"))
         .output()
         .unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);

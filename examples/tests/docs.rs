@@ -16,37 +16,38 @@ macro_rules! pages {
 
 pages! {
     Readme: "../../README.md",
-    Tutorial: "../../docs/tutorial.md",
-    WithoutAFramework: "../../docs/without-a-framework.md",
-    GoLive: "../../docs/go-live.md",
-    SessionData: "../../docs/session-data.md",
-    ProtectedRoutes: "../../docs/protected-routes.md",
+    Tutorial: "../../docs/guide/tutorial.md",
+    WithoutAFramework: "../../docs/frameworks/without-a-framework.md",
+    GoLive: "../../docs/guide/go-live.md",
+    SessionData: "../../docs/guide/session-data.md",
+    ProtectedRoutes: "../../docs/guide/protected-routes.md",
     OneTimeLinks: "../../docs/one-time-links.md",
-    SigningOut: "../../docs/signing-out.md",
-    SessionExpiry: "../../docs/session-expiry.md",
-    ChooseAStore: "../../docs/choose-a-store.md",
-    Containers: "../../docs/containers.md",
-    SigningIn: "../../docs/signing-in.md",
-    Configuration: "../../docs/configuration.md",
-    Errors: "../../docs/errors.md",
-    Csrf: "../../docs/csrf.md",
-    ActixWeb: "../../docs/actix-web.md",
-    Mfa: "../../docs/mfa.md",
-    Testing: "../../docs/testing.md",
-    Tokens: "../../docs/tokens.md",
-    ActingAsAUser: "../../docs/acting-as-a-user.md",
-    WebViews: "../../docs/web-views.md",
-    IdentityProviders: "../../docs/identity-providers.md",
-    Encryption: "../../docs/encryption.md",
-    FromTowerSessions: "../../docs/from-tower-sessions.md",
-    MoveToAnotherStore: "../../docs/move-to-another-store.md",
-    MovingIn: "../../docs/moving-in.md",
-    BoundCookies: "../../docs/bound-cookies.md",
-    ProviderTokens: "../../docs/provider-tokens.md",
-    HostedServices: "../../docs/hosted-services.md",
-    Scale: "../../docs/scale.md",
-    SessionsCommand: "../../docs/sessions-command.md",
-    StickySessions: "../../docs/sticky-sessions.md",
+    SigningOut: "../../docs/guide/signing-out.md",
+    SessionExpiry: "../../docs/topics/session-expiry.md",
+    ChooseAStore: "../../docs/guide/choose-a-store.md",
+    Containers: "../../docs/operations/containers.md",
+    SigningIn: "../../docs/guide/signing-in.md",
+    Configuration: "../../docs/guide/configuration.md",
+    ConfigurationReference: "../../docs/reference/configuration-reference.md",
+    Errors: "../../docs/guide/errors.md",
+    Csrf: "../../docs/guide/csrf.md",
+    ActixWeb: "../../docs/frameworks/actix-web.md",
+    Mfa: "../../docs/topics/mfa.md",
+    Testing: "../../docs/guide/testing.md",
+    Tokens: "../../docs/topics/tokens.md",
+    ActingAsAUser: "../../docs/topics/acting-as-a-user.md",
+    WebViews: "../../docs/topics/web-views.md",
+    IdentityProviders: "../../docs/topics/identity-providers.md",
+    Encryption: "../../docs/topics/encryption.md",
+    FromTowerSessions: "../../docs/migration/from-tower-sessions.md",
+    MoveToAnotherStore: "../../docs/migration/move-to-another-store.md",
+    MovingIn: "../../docs/migration/moving-in.md",
+    BoundCookies: "../../docs/topics/bound-cookies.md",
+    ProviderTokens: "../../docs/topics/provider-tokens.md",
+    HostedServices: "../../docs/operations/hosted-services.md",
+    Scale: "../../docs/operations/scale.md",
+    SessionsCommand: "../../docs/operations/sessions-command.md",
+    StickySessions: "../../docs/operations/sticky-sessions.md",
     SessionTower: "../../session-tower/README.md",
     SessionActix: "../../session-actix/README.md",
     SessionCore: "../../session-core/README.md",
@@ -76,7 +77,7 @@ fn the_readme_shows_the_sign_in_that_is_tested() {
 
 #[test]
 fn the_page_on_tower_sessions_shows_the_sign_in_that_is_tested() {
-    let page = include_str!("../../docs/from-tower-sessions.md");
+    let page = include_str!("../../docs/migration/from-tower-sessions.md");
     let mut blocks = code_blocks(page, "rust");
     let block = blocks.find(|block| block.contains("sign_in_as")).unwrap();
 
@@ -100,19 +101,19 @@ fn the_pages_show_the_files_that_are_tested() {
     let first_block =
         |page: &str, label| code_block(&read(format!("../docs/{page}.md")), label).to_owned();
 
-    let tutorial = first_block("tutorial", "rust,no_run");
+    let tutorial = first_block("guide/tutorial", "rust,no_run");
     assert_eq!(tutorial, read("tutorial/main.rs".into()));
 
     // The checklist's `main` is the tutorial's, except where it hands over to `live.rs`.
-    let live = first_block("go-live", "rs");
+    let live = first_block("guide/go-live", "rs");
     let is_new = |line: &&str| !tutorial.lines().any(|known| known == *line);
     let new_lines: Vec<_> = live.lines().filter(is_new).map(str::trim).collect();
     let serve = "live::serve(app, Site::from_env()?, db).await";
     assert_eq!(new_lines, ["mod live;", ".with_state(db.clone());", serve]);
 
     for (page, package) in [
-        ("from-tower-sessions", "session-tower"),
-        ("from-actix-session", "session-actix"),
+        ("migration/from-tower-sessions", "session-tower"),
+        ("migration/from-actix-session", "session-actix"),
     ] {
         let program = read(format!("../{package}/tests/bridge/guide.rs"));
         assert_eq!(first_block(page, "rs"), program, "docs/{page}.md");
@@ -120,7 +121,7 @@ fn the_pages_show_the_files_that_are_tested() {
 
     let chat = unindented(&read("chat.rs".into()));
     for label in ["rust", "js"] {
-        let shown = unindented(&first_block("websockets", label));
+        let shown = unindented(&first_block("topics/websockets", label));
         assert!(chat.contains(&shown), "not as in chat.rs:\n{shown}");
     }
 
@@ -141,7 +142,7 @@ fn the_pages_show_the_files_that_are_tested() {
 
 #[test]
 fn the_page_on_outages_shows_the_limit_that_is_tested() {
-    let page = include_str!("../../docs/outages.md");
+    let page = include_str!("../../docs/operations/outages.md");
     assert!(include_str!("overload.rs").contains(code_block(page, "rust")));
 }
 
@@ -151,7 +152,7 @@ fn the_page_on_tenants_shows_the_code_that_is_tested() {
     let tested =
         unindented(include_str!("../tenants.rs")) + &unindented(include_str!("tenancy.rs"));
 
-    let page = include_str!("../../docs/tenants.md");
+    let page = include_str!("../../docs/topics/tenants.md");
     assert_ne!(code_blocks(page, "rust").count(), 0);
     for shown in code_blocks(page, "rust") {
         assert!(tested.contains(&unindented(shown)), "not tested:\n{shown}");

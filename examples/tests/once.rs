@@ -1,4 +1,4 @@
-//! The checkout of `docs/session-data.md`, and the mailed code of `docs/mfa.md`.
+//! The checkout of `docs/guide/session-data.md`, and the mailed code of `docs/topics/mfa.md`.
 
 mod printed;
 
@@ -75,8 +75,11 @@ async fn enter(browser: &TestClient, code: &str) -> String {
 #[test]
 fn the_pages_show_the_code_that_is_tested() {
     for (page, handler) in [
-        (include_str!("../../docs/session-data.md"), "fn check_out"),
-        (include_str!("../../docs/mfa.md"), "fn check_code"),
+        (
+            include_str!("../../docs/guide/session-data.md"),
+            "fn check_out",
+        ),
+        (include_str!("../../docs/topics/mfa.md"), "fn check_code"),
     ] {
         let mut blocks = test_servers::code_blocks(page, "rust");
         let block = blocks.find(|block| block.contains(handler)).unwrap();

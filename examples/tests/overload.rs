@@ -1,4 +1,4 @@
-//! The global limit of `docs/outages.md`.
+//! The global limit of `docs/operations/outages.md`.
 
 use std::sync::Arc;
 

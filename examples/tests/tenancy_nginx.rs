@@ -7,8 +7,8 @@ use tempfile::TempDir;
 use test_servers::{Application, Authority, Balancer, code_block, free_port, until};
 use tokio::process::Command;
 
-const CHECKLIST: &str = include_str!("../../docs/go-live.md");
-const PAGE: &str = include_str!("../../docs/tenants.md");
+const CHECKLIST: &str = include_str!("../../docs/guide/go-live.md");
+const PAGE: &str = include_str!("../../docs/topics/tenants.md");
 
 /// Returns the checklist's file, with the changes of the page on tenants.
 fn nginx_file() -> String {

@@ -78,8 +78,8 @@
 //! exist, and answer [`Uncertain`](session_core::ErrorKind::Uncertain): a page then continues
 //! without a session, and a client with a token is told to try again. Restart the node. If it will
 //! not return, call [`forget`](ClusterStore::forget), or set
-//! [`forget_after`](ClusterStoreBuilder::forget_after). `docs/running-a-cluster.md` in the
-//! repository has the details for operators.
+//! [`forget_after`](ClusterStoreBuilder::forget_after). `docs/operations/running-a-cluster.md` in
+//! the repository has the details for operators.
 //!
 //! Call [`leave`](ClusterStore::leave) before you stop a node on purpose.
 //!
@@ -93,10 +93,10 @@
 //!
 //! # Source code
 //!
-//! `docs/cluster-internals.md` in the repository explains how replication works. `state/` defines
-//! the data that nodes replicate, `wire/` encodes it, `replica/` stores and merges it without any
-//! I/O. `net/` connects the nodes, `member/` keeps the list of them, and `node/` puts everything
-//! together.
+//! `docs/internals/cluster-internals.md` in the repository explains how replication works. `state/`
+//! defines the data that nodes replicate, `wire/` encodes it, `replica/` stores and merges it
+//! without any I/O. `net/` connects the nodes, `member/` keeps the list of them, and `node/` puts
+//! everything together.
 
 #![allow(
     unexpected_cfgs,

@@ -1,7 +1,7 @@
 //! Cuts the code out of the manual's pages, so that the tests use the very text that people copy.
 //!
-//! The first block under "Sign in" in `docs/poem.md` becomes `poem/sign-in-1.rs`, for `recipe!` or
-//! `script!`. A block that no test names fails the build.
+//! The first block under "Sign in" in `docs/frameworks/poem.md` becomes `poem/sign-in-1.rs`, for
+//! `recipe!` or `script!`. A block that no test names fails the build.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -23,7 +23,7 @@ fn main() -> io::Result<()> {
 
     let tests = read_all("tests")? + &read_all("src/bin")?;
     for page in PAGES {
-        let path = format!("../../docs/{page}.md");
+        let path = format!("../../docs/frameworks/{page}.md");
         println!("cargo::rerun-if-changed={path}");
         fs::create_dir_all(out.join(page))?;
 

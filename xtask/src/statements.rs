@@ -6,7 +6,7 @@ use std::fs;
 use crate::files;
 use crate::steps::{Context, Report};
 
-const STATEMENTS: &str = "docs/security-reference.md";
+const STATEMENTS: &str = "docs/reference/security-reference.md";
 
 /// The numbers that may be argued instead of tested.
 const ARGUABLE: [u32; 5] = [2, 11, 31, 40, 46];

@@ -1,4 +1,4 @@
-//! The certificates, alerts and log lines of `docs/running-a-cluster.md`.
+//! The certificates, alerts and log lines of `docs/operations/running-a-cluster.md`.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::page;
 use crate::prometheus::{assert_alerts, scrape};
 use crate::support::{Server, eventually, host};
 
-const PAGE: &str = include_str!("../../../docs/running-a-cluster.md");
+const PAGE: &str = include_str!("../../../docs/operations/running-a-cluster.md");
 
 /// The settings of a cluster that starts once two nodes are there.
 struct Cluster {

@@ -1,4 +1,5 @@
-//! `docs/rotate-keys.md` on two servers under load: nobody is signed out, and no request fails.
+//! `docs/operations/rotate-keys.md` on two servers under load: nobody is signed out, and no request
+//! fails.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -13,7 +14,7 @@ use tokio::sync::{RwLock, RwLockReadGuard};
 use crate::page;
 use crate::support::{Client, Server, eventually, json_of};
 
-const PAGE: &str = include_str!("../../../docs/rotate-keys.md");
+const PAGE: &str = include_str!("../../../docs/operations/rotate-keys.md");
 
 pub(crate) const OLD: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 pub(crate) const NEW: &str = "c6f2a04957d38e1ba6f0254de89731cc62b0f4a79c1ed5833a49206e7d1f8c5b";

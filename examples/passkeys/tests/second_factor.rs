@@ -1,4 +1,5 @@
-//! A passkey as the second step after a password. `docs/passkeys.md` shows two of these handlers.
+//! A passkey as the second step after a password. `docs/topics/passkeys.md` shows two of these
+//! handlers.
 
 use axum::Json;
 use axum::routing::post;

@@ -1,5 +1,6 @@
-//! The checkout of `docs/session-data.md` and the mailed code of `docs/mfa.md`, in a small site.
-//! The browser's tests serve it too. The parent module takes the payments and the mails.
+//! The checkout of `docs/guide/session-data.md` and the mailed code of `docs/topics/mfa.md`, in a
+//! small site. The browser's tests serve it too. The parent module takes the payments and the
+//! mails.
 
 use axum::extract::Path;
 use axum::response::{Html, IntoResponse, Redirect, Response};

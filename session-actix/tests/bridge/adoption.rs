@@ -1,5 +1,5 @@
 //! The application moves from the middleware of actix-session to the bridge while people use it,
-//! and back again as `docs/from-actix-session.md` says.
+//! and back again as `docs/migration/from-actix-session.md` says.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

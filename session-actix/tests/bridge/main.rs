@@ -9,7 +9,7 @@ extern crate actix_session_0_11 as actix_session;
 mod adoption;
 mod app;
 mod compared;
-/// The program of `docs/from-actix-session.md`, word for word.
+/// The program of `docs/migration/from-actix-session.md`, word for word.
 #[allow(dead_code, reason = "it has a `main` of its own")]
 mod guide;
 mod ours;

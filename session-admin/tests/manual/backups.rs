@@ -1,5 +1,5 @@
-//! Backups that are restored with the commands of `docs/backups.md`: whoever has signed out since
-//! stays signed out.
+//! Backups that are restored with the commands of `docs/operations/backups.md`: whoever has signed
+//! out since stays signed out.
 
 use session_admin::AdminServer;
 use session_core::Sessions;
@@ -13,7 +13,7 @@ use crate::shell::Shell;
 
 /// Returns the page's commands that begin with these words.
 fn recipe(beginning: &str) -> String {
-    let lines = include_str!("../../../docs/backups.md").lines();
+    let lines = include_str!("../../../docs/operations/backups.md").lines();
     let commands: Vec<_> = lines.filter(|line| line.starts_with(beginning)).collect();
     assert!(!commands.is_empty(), "the page has no {beginning}");
     commands.join("\n")
@@ -179,7 +179,7 @@ async fn a_restored_redis_signs_nobody_in_again() {
     }
 }
 
-/// As `docs/encryption.md` sets it up. The command cannot open such a store itself.
+/// As `docs/topics/encryption.md` sets it up. The command cannot open such a store itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restored_file_with_keyed_sharding_signs_nobody_in_again() {
     let shell = Shell::with(String::new());

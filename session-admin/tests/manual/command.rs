@@ -1,4 +1,4 @@
-//! `docs/sessions-command.md` shows what the command really prints.
+//! `docs/operations/sessions-command.md` shows what the command really prints.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -9,7 +9,7 @@ use session_core::{Sessions, SignIn};
 
 use crate::shell::Shell;
 
-const MANUAL: &str = include_str!("../../../docs/sessions-command.md");
+const MANUAL: &str = include_str!("../../../docs/operations/sessions-command.md");
 
 fn is_id(word: &str) -> bool {
     word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit())
@@ -102,7 +102,7 @@ async fn the_page_for_on_call_signs_everybody_out() {
     let ticket = sessions.begin_sign_in("bob").await.unwrap();
     session.sign_in(SignIn::new(ticket)).await.unwrap();
 
-    let mut lines = include_str!("../../../docs/on-call.md").lines();
+    let mut lines = include_str!("../../../docs/operations/on-call.md").lines();
     shell.run(lines.find(|line| line.contains("end --all")).unwrap());
     assert_eq!(sessions.count().await.unwrap(), 0);
 }

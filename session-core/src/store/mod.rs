@@ -1,7 +1,7 @@
 //! For authors of stores: the contract, and the parts that stores have in common.
 //!
-//! A store implements [`SessionStore`]. The contract's numbered clauses are in `docs/contract.md`;
-//! the crate `session-conformance` tests them.
+//! A store implements [`SessionStore`]. The contract's numbered clauses are in
+//! `docs/reference/contract.md`; the crate `session-conformance` tests them.
 //!
 //! # Start here
 //!

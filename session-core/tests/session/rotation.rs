@@ -1,5 +1,5 @@
 //! One-time numbers, and sessions that a signed token stands for. The numbers of cases are those of
-//! `docs/tokens-reference.md`.
+//! `docs/reference/tokens-reference.md`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! Signing out, on this device or from another, and what a browser can do afterwards.
 //!
-//! `SECURITY` and a number name the statement of `docs/security-reference.md` that a test checks.
+//! `SECURITY` and a number name the statement of `docs/reference/security-reference.md` that a test
+//! checks.
 
 use std::time::Duration;
 

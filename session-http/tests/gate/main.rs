@@ -68,6 +68,12 @@ fn each_credential_of_the_gate_has_a_column() {
 
 #[test]
 fn the_manual_shows_the_table() {
-    let (manual, table) = (include_str!("../../../docs/security.md"), table::markdown());
-    assert!(manual.contains(&table), "docs/security.md lacks:\n{table}");
+    let (manual, table) = (
+        include_str!("../../../docs/guide/security.md"),
+        table::markdown(),
+    );
+    assert!(
+        manual.contains(&table),
+        "docs/guide/security.md lacks:\n{table}"
+    );
 }

@@ -1,6 +1,6 @@
-//! Refresh token rotation. The cases are numbered as the rows in `docs/tokens-reference.md`; 1 to
-//! 5 run on every store, in `tests/tests/tokens_on_stores`, and cases of one-time numbers alone
-//! in session-core.
+//! Refresh token rotation. The cases are numbered as the rows in
+//! `docs/reference/tokens-reference.md`; 1 to 5 run on every store, in
+//! `tests/tests/tokens_on_stores`, and cases of one-time numbers alone in session-core.
 
 use std::num::NonZeroUsize;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! The application moves from the layer of tower-sessions to the bridge while people use it, and
-//! back again as `docs/from-tower-sessions.md` says.
+//! back again as `docs/migration/from-tower-sessions.md` says.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -6,7 +6,7 @@
 mod adoption;
 mod app;
 mod compared;
-/// The program of `docs/from-tower-sessions.md`, word for word.
+/// The program of `docs/migration/from-tower-sessions.md`, word for word.
 #[allow(dead_code, reason = "it has a `main` of its own")]
 mod guide;
 mod ours;

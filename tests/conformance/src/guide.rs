@@ -11,7 +11,7 @@ macro_rules! files {
 #[doc = include_str!("../guide/links.md")]
 #[doc = files! {
     "driver": "store-mysql/src/sql/driver.rs",
-    "contract": "docs/contract.md",
+    "contract": "docs/reference/contract.md",
     "error": "store-mysql/src/error.rs",
     "feed": "store-mysql/src/feed.rs",
     "migrate": "store-mysql/src/sql/migrate.rs",

@@ -1,6 +1,6 @@
 //! Plays random programs three times: on a peer's own layer, on the bridge, and moving from one to
-//! the other. Whatever a user sees differently must be a row of `docs/bridge-differences.md`, and
-//! every row must occur.
+//! the other. Whatever a user sees differently must be a row of
+//! `docs/reference/bridge-differences.md`, and every row must occur.
 //!
 //! `SESSION_TEST_SEEDS=20000 cargo test --test differential -- --nocapture` plays more programs,
 //! and `SESSION_TEST_SEED=17,42` only these.
@@ -50,7 +50,7 @@ fn assert_table(framework: Framework, occurred: &[Option<BTreeSet<&str>>]) {
         return;
     }
     let peers = ["both", &format!("{framework:?}").to_lowercase()];
-    let page = include_str!("../../../docs/bridge-differences.md");
+    let page = include_str!("../../../docs/reference/bridge-differences.md");
     let listed = page.lines().filter_map(|line| {
         let mut cells = line.strip_prefix("| ")?.split(" | ");
         let (name, peer) = (cells.next()?, cells.next()?);

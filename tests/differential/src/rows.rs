@@ -1,4 +1,5 @@
-//! The rows of `docs/bridge-differences.md`: when each applies, and what the bridge must do then.
+//! The rows of `docs/reference/bridge-differences.md`: when each applies, and what the bridge must
+//! do then.
 
 use session_http::SameSite;
 

@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use test_servers::{Authority, Balancer, code_block, free_port};
 use tokio::net::TcpListener;
 
-const PAGE: &str = include_str!("../../../docs/go-live.md");
+const PAGE: &str = include_str!("../../../docs/guide/go-live.md");
 
 async fn sign_in(session: Session) -> Result<String, Error> {
     let ticket = session.sessions().begin_sign_in("alice").await?;

@@ -1,4 +1,4 @@
-//! The scripts of `docs/front-ends.md`, in Chromium and Node.
+//! The scripts of `docs/frameworks/front-ends.md`, in Chromium and Node.
 
 use std::collections::HashMap;
 use std::env;

@@ -1,4 +1,4 @@
-//! `docs/graphql.md`.
+//! `docs/frameworks/graphql.md`.
 
 use http::Method;
 use serde_json::{Value, json};

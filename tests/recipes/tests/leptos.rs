@@ -1,4 +1,4 @@
-//! The server's side of `docs/leptos.md`.
+//! The server's side of `docs/frameworks/leptos.md`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The HTTP suite on the middleware of `docs/poem.md`.
+//! The HTTP suite on the middleware of `docs/frameworks/poem.md`.
 
 use std::process::ExitCode;
 

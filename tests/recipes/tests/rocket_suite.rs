@@ -1,4 +1,4 @@
-//! The HTTP suite on the fairing of `docs/rocket.md`.
+//! The HTTP suite on the fairing of `docs/frameworks/rocket.md`.
 
 use std::process::ExitCode;
 

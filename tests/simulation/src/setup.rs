@@ -121,7 +121,7 @@ pub(crate) struct Storage {
     pub(crate) stores: Stores,
 }
 
-/// The stages of `docs/rotate-keys.md`. Keys are numbered.
+/// The stages of `docs/operations/rotate-keys.md`. Keys are numbered.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Keys {
     None,

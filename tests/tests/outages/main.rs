@@ -2,7 +2,7 @@
 //!
 //! | module | for |
 //! |---|---|
-//! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/outages.md` |
+//! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/operations/outages.md` |
 //! | [`switchovers`] | planned failovers under load, by the vendors' procedures |
 //! | [`operations`] | each operation of Redis and PostgreSQL, in outages beyond those scenarios |
 //! | [`late_changes`] | changes that arrive after their caller has given up |
@@ -10,7 +10,7 @@
 //! | [`workers`] | workers of actix-web that are blocked, or have ended |
 //! | [`context`] | the application's closures on actix-web |
 //! | [`logins`] | passwords and users that change all the time, or are slow to look up |
-//! | [`hosted`] | imitations of the services in `docs/hosted-services.md` |
+//! | [`hosted`] | imitations of the services in `docs/operations/hosted-services.md` |
 //! | [`quiet`] | idle connections of the SQL stores |
 //! | [`sharded`] | several servers as one store, of which one stops or is new |
 //! | [`reasons`] | what the log says is wrong |

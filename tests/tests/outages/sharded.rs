@@ -119,8 +119,8 @@ async fn a_postgres_that_stops_costs_only_its_own_users() {
     one_of_three_stops(Kind::Postgres).await;
 }
 
-/// Two servers of an application, one after the other, as in `docs/scale.md`. Sessions live for two
-/// seconds, so that the old list empties.
+/// Two servers of an application, one after the other, as in `docs/operations/scale.md`. Sessions
+/// live for two seconds, so that the old list empties.
 async fn from_two_to_three(kind: Kind) {
     let machines = servers(kind, 3);
     let mut moves = Vec::new();

@@ -1,5 +1,6 @@
 //! Tokens on two servers: each store is opened twice, with connections of its own. The cases are 1
-//! to 5 of the table in `docs/tokens-reference.md`. Then tokens and links in a full store.
+//! to 5 of the table in `docs/reference/tokens-reference.md`. Then tokens and links in a full
+//! store.
 
 #![cfg(test)]
 

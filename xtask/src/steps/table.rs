@@ -228,7 +228,7 @@ pub(crate) const STEPS: &[Step] = &[
     },
     Step {
         name: "statements",
-        why: "each statement of docs/security-reference.md has a test or an argument",
+        why: "each statement of docs/reference/security-reference.md has a test or an argument",
         tier: Tier::Quick,
         stage: Stage::Background,
         needs: &[],

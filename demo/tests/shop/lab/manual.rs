@@ -48,10 +48,10 @@ async fn every_link_of_the_manual_works_and_no_other_file_is_served() {
         let headings = values(&pages[file], "id");
         assert!(headings.contains(&&**heading), "{file}#{heading}");
     }
-    let tutorial = &pages["/manual/docs/tutorial.md"];
+    let tutorial = &pages["/manual/docs/guide/tutorial.md"];
     assert!(tutorial.contains("<code>Current&lt;User&gt;</code>"));
 
-    let source = browser.fetch("/manual/docs/tutorial.md").await;
+    let source = browser.fetch("/manual/docs/guide/tutorial.md").await;
     assert!(source.text().await.unwrap().starts_with("# Tutorial"));
     for path in ["Cargo.lock", "docs/..%2FCargo.lock", "docs/missing.md"] {
         let response = browser.fetch(&format!("/manual/{path}")).await;

@@ -51,8 +51,8 @@ use crate::ticket::Ticket;
 /// # Ok(()) });
 /// ```
 ///
-#[doc = concat!("[The contract]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/contract.md")]
-#[doc = concat!("[Write a store]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/write-a-store.md")]
+#[doc = concat!("[The contract]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/reference/contract.md")]
+#[doc = concat!("[Write a store]: ", env!("CARGO_PKG_REPOSITORY"), "/blob/HEAD/docs/reference/write-a-store.md")]
 #[async_trait]
 pub trait SessionStore: fmt::Debug + Send + Sync + 'static {
     /// The static properties of this store.

@@ -13,7 +13,8 @@
 //!
 //! # The exceptions
 //!
-//! `docs/security.md` and its reference list them. The code names each by its number, such as E1.
+//! `docs/guide/security.md` and its reference list them. The code names each by its number, such as
+//! E1.
 
 mod adoption;
 mod binding;

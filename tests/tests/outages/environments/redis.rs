@@ -89,7 +89,7 @@ impl Environment {
         let master = || sentinel.ask(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "main"]);
         assert!(until(|| master().ends_with(&format!("\n{}", next.port()))));
         self.others.push(std::mem::replace(&mut self.server, next));
-        // The second that docs/outages.md grants, in many turns of the runtime.
+        // The second that docs/operations/outages.md grants, in many turns of the runtime.
         for _ in 0..100 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }

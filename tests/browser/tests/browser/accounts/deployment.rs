@@ -24,7 +24,7 @@ use crate::any_tab::AnyTab;
 use crate::chromium::Tab;
 use crate::server::serve;
 
-const CHECKLIST: &str = include_str!("../../../../../docs/go-live.md");
+const CHECKLIST: &str = include_str!("../../../../../docs/guide/go-live.md");
 const ONE_WAY: Duration = Duration::from_millis(50);
 const BETWEEN_CLICKS: Duration = Duration::from_millis(150);
 
