@@ -1,20 +1,15 @@
 //! Cuts the code out of the manual's pages, so that the tests use the very text that people copy.
 //!
-//! The first block under "Sign in" in `docs/frameworks/poem.md` becomes `poem/sign-in-1.rs`, for
-//! `recipe!` or `script!`. A block that no test names fails the build.
+//! The first block under "Vite" in `docs/frameworks/front-ends.md` becomes `front-ends/vite-1.js`,
+//! for `recipe!` or `script!`. A block that no test names fails the build.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-const PAGES: [&str; 7] = [
-    "front-ends",
-    "graphql",
-    "leptos",
-    "other-frameworks",
-    "poem",
-    "rocket",
-    "without-axum",
-];
+const PAGES: [&str; 3] = ["front-ends", "leptos", "other-frameworks"];
+
+/// Fragments for crates that this package does not depend on.
+const UNTESTED: [&str; 2] = ["front-ends/aide-1.rs", "front-ends/utoipa-1.rs"];
 
 fn main() -> io::Result<()> {
     // A block that has left its page must not live on from an earlier build.
@@ -29,7 +24,8 @@ fn main() -> io::Result<()> {
 
         for (name, code) in blocks(&fs::read_to_string(path)?) {
             let name = format!("{page}/{name}");
-            assert!(tests.contains(&name), "no test uses {name}");
+            let is_known = tests.contains(&name) || UNTESTED.contains(&name.as_str());
+            assert!(is_known, "no test uses {name}");
             fs::write(out.join(name), code)?;
         }
     }

@@ -1,4 +1,5 @@
-//! What the tests of the recipes share. `build.rs` takes the recipes themselves from the manual.
+//! What the tests of the recipes share. The long recipes are in `adapters/`, and `build.rs` takes
+//! the others from the manual.
 
 mod browser;
 mod rocket;

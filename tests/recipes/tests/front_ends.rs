@@ -17,7 +17,7 @@ use tower_http::cors::CorsLayer;
 
 recipe!("front-ends/a-rendering-server-2.rs");
 
-const CLIENT: &str = script!("front-ends/javascript-front-ends-1.js");
+const CLIENT: &str = script!("front-ends/sign-in-with-fetch-1.js");
 const VITE_CONFIG: &str = script!("front-ends/vite-1.js");
 const RENDERER: &str = script!("front-ends/a-rendering-server-1.js");
 

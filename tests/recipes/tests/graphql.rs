@@ -1,11 +1,11 @@
-//! `docs/frameworks/graphql.md`.
+//! The GraphQL server of `docs/frameworks/front-ends.md`.
 
 use http::Method;
 use serde_json::{Value, json};
 use session_tower::testing::{TestApp, TestClient};
 use test_recipes::{Db, User, World, recipe};
 
-recipe!("graphql/graphql-1.rs");
+recipe!("front-ends/graphql-1.rs");
 
 fn start() -> (World, TestApp) {
     let world = World::default();

@@ -1,4 +1,4 @@
-//! The server's side of `docs/frameworks/leptos.md`.
+//! The server's side of `adapters/leptos`.
 
 use std::time::Duration;
 
@@ -6,12 +6,9 @@ use axum::body::Body;
 use leptos::server_fn::ServerFn;
 use session_tower::Problem;
 use session_tower::testing::{Reply, TestApp, TestClient};
-use test_recipes::{Db, World, recipe};
+use test_recipes::{Db, World};
 
-recipe!("leptos/errors-1.rs");
-recipe!("leptos/the-server-1.rs");
-recipe!("leptos/server-functions-1.rs");
-recipe!("leptos/pages-1.rs");
+include!("../adapters/leptos/app.rs");
 
 mod db {
     pub use test_recipes::{Db, User};
@@ -24,7 +21,7 @@ mod program {
         pub(crate) use crate::db;
     }
 
-    test_recipes::recipe!("leptos/start-the-server-1.rs");
+    include!("../adapters/leptos/main.rs");
 }
 
 const EMAIL: &str = "alice@example.com";

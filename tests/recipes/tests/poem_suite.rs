@@ -1,4 +1,4 @@
-//! The HTTP suite on the middleware of `docs/frameworks/poem.md`.
+//! The HTTP suite on `adapters/poem/middleware.rs`.
 
 use std::process::ExitCode;
 
@@ -10,9 +10,9 @@ use poem::{EndpointExt, Route, Server, handler};
 use test_http::Site;
 use test_recipes::suite::{self, Call, Output};
 
-test_recipes::recipe!("poem/the-middleware-1.rs");
+include!("../adapters/poem/middleware.rs");
 
-/// The differences that the page lists: Poem's server polls a connection again after it has failed.
+/// The differences that the manual lists: Poem's server polls a failed connection again.
 const UNSUPPORTED: &[&str] = &[
     "of_a_request_whose_client_went_away_nothing_is_committed",
     "a_body_that_fails_changes_nothing_that_was_committed",

@@ -1,4 +1,4 @@
-//! The HTTP suite on the fairing of `docs/frameworks/rocket.md`.
+//! The HTTP suite on `adapters/rocket/fairing.rs`.
 
 use std::process::ExitCode;
 
@@ -9,9 +9,9 @@ use test_recipes::suite::{self, Call, Output};
 use tokio::net::TcpListener;
 use tokio_util::io::StreamReader;
 
-test_recipes::recipe!("rocket/the-fairing-1.rs");
+include!("../adapters/rocket/fairing.rs");
 
-/// The differences that the page lists.
+/// The differences that the manual lists.
 const UNSUPPORTED: &[&str] = &[
     // There is one fairing for the whole application.
     "a_customer_is_no_administrator",

@@ -9,8 +9,8 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::Channel;
 use tonic::{Request, Response};
 
-recipe!("without-axum/tonic-1.rs");
-recipe!("without-axum/tonic-2.rs");
+recipe!("other-frameworks/tonic-1.rs");
+recipe!("other-frameworks/tonic-2.rs");
 
 const PATH: &str = "/Test/Call";
 

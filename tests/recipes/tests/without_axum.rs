@@ -101,10 +101,10 @@ async fn handle(session: SessionHandle, form: HashMap<String, String>) -> (Statu
 
 mod on_poem {
     use poem::{Server, listener::TcpAcceptor};
-    use test_recipes::{Db, User, World, listen, recipe};
+    use test_recipes::{Db, User, World, listen};
 
-    recipe!("poem/sign-in-1.rs");
-    recipe!("poem/the-middleware-1.rs");
+    include!("../adapters/poem/sign_in.rs");
+    include!("../adapters/poem/middleware.rs");
 
     #[tokio::test]
     async fn a_user_signs_in() {
@@ -120,10 +120,10 @@ mod on_poem {
 }
 
 mod on_rocket {
-    use test_recipes::{Db, User, World, listen, recipe, serve_rocket};
+    use test_recipes::{Db, User, World, listen, serve_rocket};
 
-    recipe!("rocket/sign-in-1.rs");
-    recipe!("rocket/the-fairing-1.rs");
+    include!("../adapters/rocket/sign_in.rs");
+    include!("../adapters/rocket/fairing.rs");
 
     #[tokio::test]
     async fn a_user_signs_in() {
@@ -141,7 +141,7 @@ mod on_salvo {
     use salvo::conn::tcp::TcpAcceptor;
     use test_recipes::{World, listen, recipe};
 
-    recipe!("without-axum/salvo-1.rs");
+    recipe!("other-frameworks/salvo-1.rs");
 
     #[handler]
     async fn page(request: &mut Request, response: &mut Response) {
@@ -196,7 +196,7 @@ mod on_warp {
     use test_recipes::{World, listen, recipe};
     use warp::{Filter, Reply};
 
-    recipe!("without-axum/warp-1.rs");
+    recipe!("other-frameworks/warp-1.rs");
 
     #[tokio::test]
     async fn a_user_signs_in() {

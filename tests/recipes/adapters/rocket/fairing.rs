@@ -1,76 +1,5 @@
-# Rocket
+// A session fairing for rocket 0.5, to copy: see `docs/frameworks/other-frameworks.md`.
 
-Rocket takes no tower layers, so copy the fairing below. It is written for rocket 0.5, and needs the crates `session-core`, `session-http` and `http`. It passes the same HTTP suite as the layers for axum and actix-web, with these differences:
-
-- The fairing covers every route, so all share one cookie and one CSRF policy. If another site must post to a route, [exempt that route][csrf].
-- Rocket finishes a handler whose client has disconnected, so its edits are committed.
-
-Attach fairings for CORS or compression after this one, so that they see its responses.
-
-## Sign in
-
-Handlers take `Session`. There are no other guards, and no `require_sign_in`, so your form carries [the page to return to][protected-routes] in a hidden field. `Db` and `User` are [your own][your-users].
-
-```rs
-use rocket::http::uri::Reference;
-use rocket::response::Redirect;
-use rocket::{Build, FromForm, Responder, Rocket, State, form::Form, get, post, routes};
-use session_http::{Site, return_path};
-
-#[derive(FromForm)]
-struct Login {
-    name: String,
-    password: String,
-    #[field(default = "/")]
-    return_to: String,
-}
-
-#[derive(Responder)]
-enum SignIn {
-    Done(Box<Redirect>),
-    #[response(status = 422)]
-    Refused(&'static str),
-}
-
-#[post("/sign-in", data = "<login>")]
-async fn sign_in(session: Session, db: &State<Db>, login: Form<Login>) -> Result<SignIn, Reply> {
-    let Some(user) = db.verify(&login.name, &login.password).await? else {
-        return Ok(SignIn::Refused("Wrong name or password"));
-    };
-    session.0.sign_in_as(&user).await?;
-
-    // `Redirect` responds with 500 to an address that Rocket cannot parse.
-    let page = Reference::parse_owned(return_path(&login.return_to).to_owned());
-    let redirect = page.map_or(Redirect::to("/"), Redirect::to);
-    Ok(SignIn::Done(redirect.into()))
-}
-
-#[post("/sign-out")]
-async fn sign_out(session: Session) -> Result<Redirect, Reply> {
-    session.0.sign_out().await?;
-    Ok(Redirect::to("/"))
-}
-
-#[get("/me")]
-async fn me(session: Session) -> Result<String, Reply> {
-    let user: Option<User> = session.0.user().await?;
-    Ok(user.ok_or(Problem::NOT_SIGNED_IN)?.name)
-}
-
-fn app(sessions: Sessions, site: &Site, db: Db) -> Rocket<Build> {
-    let transport = Box::leak(Box::new(Transport::for_site(site)));
-    rocket::build()
-        .attach(SessionFairing(sessions, transport))
-        .mount("/", keep_alive(routes![sign_in, sign_out, me]))
-        .manage(db)
-}
-```
-
-Pass all routes through `keep_alive`, or a session can expire during a long upload. The `Transport` has the settings of the layer, such as [CSRF protection][csrf] and `with_proxies`.
-
-## The fairing
-
-```rs
 use std::{io::Cursor, panic::AssertUnwindSafe};
 
 use rocket::fairing::{Fairing, Info, Kind};
@@ -230,8 +159,3 @@ fn to_http(headers: &rocket::http::HeaderMap<'_>) -> http::HeaderMap {
         })
         .collect()
 }
-```
-
-[csrf]: ../guide/csrf.md
-[protected-routes]: ../guide/protected-routes.md#return-to-the-requested-page
-[your-users]: ../guide/signing-in.md#your-users

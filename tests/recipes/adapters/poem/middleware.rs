@@ -1,73 +1,5 @@
-# Poem
+// Session middleware for poem 3, to copy: see `docs/frameworks/other-frameworks.md`.
 
-Poem's `tower-compat` does not compile with `SessionLayer`, so copy the middleware below. It is written for poem 3, and needs the crates `session-core`, `session-http`, `http` and `futures-util`. It passes the same HTTP suite as the layers for axum and actix-web, with two differences in Poem's server:
-
-- A handler whose client has disconnected runs on, so its edits are committed.
-- A streamed body that fails looks complete to the client.
-
-## Sign in
-
-Handlers take a `SessionHandle`, which has all methods of `Session`. There are no other extractors, and no `require_sign_in`, so your form carries [the page to return to][protected-routes] in a hidden field. `Db` and `User` are [your own][your-users].
-
-```rs
-use poem::web::{Data, Form, Redirect};
-use poem::{EndpointExt, Route, get, handler, post};
-use session_http::{Site, return_path};
-
-#[derive(serde::Deserialize)]
-struct Login {
-    name: String,
-    password: String,
-    #[serde(default)]
-    return_to: String,
-}
-
-#[handler]
-async fn sign_in(
-    session: Data<&SessionHandle>,
-    db: Data<&Db>,
-    login: Form<Login>,
-) -> poem::Result<Redirect> {
-    let user = db.verify(&login.name, &login.password).await;
-    let Some(user) = user.map_err(fail)? else {
-        let status = http::StatusCode::UNPROCESSABLE_ENTITY;
-        return Err(poem::Error::from_string("Wrong name or password", status));
-    };
-
-    session.sign_in_as(&user).await.map_err(fail)?;
-    Ok(Redirect::see_other(return_path(&login.return_to)))
-}
-
-#[handler]
-async fn sign_out(session: Data<&SessionHandle>) -> poem::Result<Redirect> {
-    session.sign_out().await.map_err(fail)?;
-    Ok(Redirect::see_other("/"))
-}
-
-#[handler]
-async fn me(session: Data<&SessionHandle>) -> poem::Result<String> {
-    let user: Option<User> = session.user().await.map_err(fail)?;
-    Ok(user.ok_or_else(|| fail(Problem::NOT_SIGNED_IN))?.name)
-}
-
-fn app(sessions: Sessions, site: &Site, db: Db) -> impl Endpoint + use<> {
-    let transport = Arc::new(Transport::for_site(site));
-    Route::new()
-        .at("/sign-in", post(sign_in))
-        .at("/sign-out", post(sign_out))
-        .at("/me", get(me))
-        .data(db)
-        .around(move |next, request| {
-            with_session(next, request, sessions.clone(), transport.clone())
-        })
-}
-```
-
-The `Transport` has the settings of the layer, such as [CSRF protection][csrf] and `with_proxies`.
-
-## The middleware
-
-```rs
 use std::{iter::empty, panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt;
@@ -140,8 +72,3 @@ fn to_poem(response: http::Response<impl Into<Body>>) -> Response {
     };
     Response::from_parts(parts, body.into())
 }
-```
-
-[csrf]: ../guide/csrf.md
-[protected-routes]: ../guide/protected-routes.md#return-to-the-requested-page
-[your-users]: ../guide/signing-in.md#your-users
