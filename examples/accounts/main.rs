@@ -1,5 +1,5 @@
-//! The accounts of an ordinary application, with one file for each task. `docs/accounts.md`
-//! explains it, and lists its settings.
+//! The accounts of an ordinary application, with one file for each task. `README.md` explains it,
+//! and lists its settings.
 //!
 //! `cargo run --bin accounts`. It prints its mail, and keeps its data in two SQLite files,
 //! or in the PostgreSQL database at `ACCOUNTS_DATABASE_URL`.

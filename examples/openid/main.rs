@@ -1,5 +1,5 @@
-//! Signs in and out with an OpenID Connect provider. `docs/topics/identity-providers.md` starts one
-//! to try it on, and says what to register with yours.
+//! Signs in and out with an OpenID Connect provider. `README.md` starts one to try it on, and says
+//! what to register with yours.
 //!
 //! `ISSUER=https://provider.example CLIENT_ID=… CLIENT_SECRET=… cargo run -p openid`
 //!

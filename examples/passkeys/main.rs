@@ -1,4 +1,4 @@
-//! Accounts with passkeys, and without passwords. `docs/topics/passkeys.md` explains it.
+//! Accounts with passkeys, and without passwords. `README.md` explains it.
 //!
 //! `cargo run -p passkeys`, and open <http://localhost:3000>.
 //!

@@ -21,7 +21,7 @@ pages! {
     GoLive: "../../docs/guide/go-live.md",
     SessionData: "../../docs/guide/session-data.md",
     ProtectedRoutes: "../../docs/guide/protected-routes.md",
-    OneTimeLinks: "../../docs/one-time-links.md",
+    OneTimeLinks: "../../docs/topics/one-time-links.md",
     SigningOut: "../../docs/guide/signing-out.md",
     SessionExpiry: "../../docs/topics/session-expiry.md",
     ChooseAStore: "../../docs/guide/choose-a-store.md",
@@ -29,6 +29,7 @@ pages! {
     SigningIn: "../../docs/guide/signing-in.md",
     Configuration: "../../docs/guide/configuration.md",
     ConfigurationReference: "../../docs/reference/configuration-reference.md",
+    Api: "../../docs/reference/api.md",
     Errors: "../../docs/guide/errors.md",
     Csrf: "../../docs/guide/csrf.md",
     ActixWeb: "../../docs/frameworks/actix-web.md",
@@ -36,14 +37,12 @@ pages! {
     Testing: "../../docs/guide/testing.md",
     Tokens: "../../docs/topics/tokens.md",
     ActingAsAUser: "../../docs/topics/acting-as-a-user.md",
-    WebViews: "../../docs/topics/web-views.md",
     IdentityProviders: "../../docs/topics/identity-providers.md",
     Encryption: "../../docs/topics/encryption.md",
     FromTowerSessions: "../../docs/migration/from-tower-sessions.md",
     MoveToAnotherStore: "../../docs/migration/move-to-another-store.md",
     MovingIn: "../../docs/migration/moving-in.md",
     BoundCookies: "../../docs/topics/bound-cookies.md",
-    ProviderTokens: "../../docs/topics/provider-tokens.md",
     HostedServices: "../../docs/operations/hosted-services.md",
     Scale: "../../docs/operations/scale.md",
     SessionsCommand: "../../docs/operations/sessions-command.md",
@@ -108,8 +107,8 @@ fn the_pages_show_the_files_that_are_tested() {
     let live = first_block("guide/go-live", "rs");
     let is_new = |line: &&str| !tutorial.lines().any(|known| known == *line);
     let new_lines: Vec<_> = live.lines().filter(is_new).map(str::trim).collect();
-    let serve = "live::serve(app, Site::from_env()?, db).await";
-    assert_eq!(new_lines, ["mod live;", ".with_state(db.clone());", serve]);
+    let serve = "live::serve(routes(db.clone()), Site::from_env()?, db).await";
+    assert_eq!(new_lines, ["mod live;", serve]);
 
     for (page, package) in [
         ("migration/from-tower-sessions", "session-tower"),
@@ -125,18 +124,13 @@ fn the_pages_show_the_files_that_are_tested() {
         assert!(chat.contains(&shown), "not as in chat.rs:\n{shown}");
     }
 
-    for (page, file) in [
-        ("passwords", "sign_in"),
-        ("sign-up", "sign_up"),
-        ("magic-links", "magic_link"),
-        ("password-reset", "reset"),
-        ("change-password", "change_password"),
-        ("change-email", "change_email"),
-        ("delete-account", "delete_account"),
-    ] {
-        let shown = unindented(&first_block(page, "rust"));
+    let page = read("../docs/accounts.md".into());
+    let files = ["magic_link", "reset", "change_password", "delete_account"];
+    assert_eq!(code_blocks(&page, "rust").count(), files.len());
+    for (shown, file) in code_blocks(&page, "rust").zip(files) {
         let code = unindented(&read(format!("accounts/{file}.rs")));
-        assert!(code.contains(&shown), "docs/{page}.md is not as {file}.rs");
+        let is_tested = code.contains(&unindented(shown));
+        assert!(is_tested, "not as in {file}.rs:\n{shown}");
     }
 }
 
