@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. docs/operations/monitoring.md says what to do about each.
+# Alerting rules for Prometheus. docs/operations/on-call.md says what to do about each.
 groups:
   - name: sessions
     rules:

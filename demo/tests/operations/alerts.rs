@@ -23,7 +23,7 @@ fn the_page_explains_every_rule() {
         .lines()
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
     let listed = page::column(
-        include_str!("../../../docs/operations/monitoring.md"),
+        include_str!("../../../docs/operations/on-call.md"),
         "Set up alerts",
         0,
     );

@@ -2,7 +2,7 @@
 //!
 //! | module | for |
 //! |---|---|
-//! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/operations/outages.md` |
+//! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/reference/outages-reference.md` |
 //! | [`switchovers`] | planned failovers under load, by the vendors' procedures |
 //! | [`operations`] | each operation of Redis and PostgreSQL, in outages beyond those scenarios |
 //! | [`late_changes`] | changes that arrive after their caller has given up |

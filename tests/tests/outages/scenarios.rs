@@ -1,4 +1,5 @@
-//! Every store in each outage scenario, compared with its cell of `docs/operations/outages.md`.
+//! Every store in each outage scenario, compared with its cell of
+//! `docs/reference/outages-reference.md`.
 //!
 //! `<store>::<scenario>` compares the outcomes. `timing::<store>::<scenario>` compares the waits
 //! too, and needs an idle machine. With `SESSION_TEST_WRITE=1`, it writes the cell instead.

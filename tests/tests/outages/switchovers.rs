@@ -1,7 +1,7 @@
 //! Planned failovers while users sign in and out on two application servers.
 //!
 //! An ordinary run has one on each kind of server. `timing::` has five in a row, and prints the
-//! figures of `docs/operations/outages.md`.
+//! figures of `docs/reference/outages-reference.md`.
 
 use std::collections::VecDeque;
 use std::io::{Read as _, Write as _};

@@ -1,10 +1,13 @@
-//! The table in `docs/operations/outages.md`.
+//! The table in `docs/reference/outages-reference.md`.
 
 use std::fs;
 
 use parking_lot::Mutex;
 
-const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operations/outages.md");
+const FILE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../docs/reference/outages-reference.md"
+);
 
 /// The number of stores in it.
 pub(crate) const COLUMNS: usize = 5;
@@ -24,7 +27,7 @@ pub(crate) fn compare(row: &str, column: usize, seen: &str, timed: bool) -> Resu
     let line = lines
         .iter_mut()
         .find(|line| line.starts_with(&begin))
-        .ok_or_else(|| format!("docs/operations/outages.md has no row {row:?}"))?;
+        .ok_or_else(|| format!("docs/reference/outages-reference.md has no row {row:?}"))?;
     let mut cells: Vec<_> = line[begin.len()..]
         .trim_end_matches('|')
         .split('|')
@@ -41,7 +44,7 @@ pub(crate) fn compare(row: &str, column: usize, seen: &str, timed: bool) -> Resu
     if !timed || std::env::var_os("SESSION_TEST_WRITE").is_none() {
         let cell = cell.trim();
         return Err(format!(
-            "docs/operations/outages.md says {cell:?}, and users see {seen:?}"
+            "docs/reference/outages-reference.md says {cell:?}, and users see {seen:?}"
         ));
     }
     *cell = seen;
