@@ -2,7 +2,7 @@
 //!
 //! A [`Subject`] is anything that holds sessions. The subjects of a [`Group`] hold the same data
 //! and take turns in random order, so that other load on the machine affects all of them. Compare
-//! ratios, not single results. `benches/README.md` has the method and the results.
+//! ratios, not single results. `benches/RESULTS.md` has the method and the results.
 //!
 //! The stores of other projects are in a separate package, `benches/peers`, outside the workspace.
 

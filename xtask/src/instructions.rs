@@ -1,7 +1,7 @@
 //! The instructions that the session layer adds to a signed-in browser's request.
 //!
 //! They are counted in the optimised build of `cargo xtask bench`.
-//! `benches/README.md` has the method.
+//! `benches/RESULTS.md` has the method.
 
 use crate::steps::{Context, Report};
 use crate::{bench, process};

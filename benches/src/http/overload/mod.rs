@@ -1,4 +1,4 @@
-//! More requests than the store's server can serve. `benches/README.md` has the method.
+//! More requests than the store's server can serve. `benches/RESULTS.md` has the method.
 
 mod chart;
 mod crowd;
