@@ -1,4 +1,4 @@
-//! The checkout of `docs/guide/session-data.md`, and the mailed code of `docs/topics/mfa.md`.
+//! The checkout of `docs/reference/api.md`, and the mailed code of `docs/topics/mfa.md`.
 
 mod printed;
 
@@ -75,10 +75,7 @@ async fn enter(browser: &TestClient, code: &str) -> String {
 #[test]
 fn the_pages_show_the_code_that_is_tested() {
     for (page, handler) in [
-        (
-            include_str!("../../docs/guide/session-data.md"),
-            "fn check_out",
-        ),
+        (include_str!("../../docs/reference/api.md"), "fn check_out"),
         (include_str!("../../docs/topics/mfa.md"), "fn check_code"),
     ] {
         let mut blocks = test_servers::code_blocks(page, "rust");

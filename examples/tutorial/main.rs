@@ -2,7 +2,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Form, Router};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use session_tower::{
     BoxError, Current, Error, FlashLevel, Session, SessionLayer, Sessions, SignInQuery, Site,
     Subject, Users, require_sign_in,
@@ -57,10 +57,20 @@ impl Users for Db {
 
 type Reply = Result<Response, Error>;
 
+// Ignores the second click of a double click.
+const SUBMIT_ONCE: &str = "
+    let submittedAt = 0;
+    addEventListener('pagehide', () => submittedAt = 0);
+    addEventListener('submit', event => {
+        if (Date.now() - submittedAt < 20000) event.preventDefault();
+        else submittedAt = Date.now();
+    });";
+
 async fn page(session: Session, body: Markup) -> Reply {
     let page = html! {
         (DOCTYPE)
         meta name="viewport" content="width=device-width";
+        script { (PreEscaped(SUBMIT_ONCE)) }
         @for message in session.flash_messages().await? {
             p class=(message.level) { (message.text) }
         }
@@ -70,11 +80,8 @@ async fn page(session: Session, body: Markup) -> Reply {
 }
 
 async fn form(session: Session, query: SignInQuery, button: &str) -> Reply {
-    let submit_once = "const button = this.querySelector('button');
-        button.disabled = true;
-        window.onpagehide = () => button.disabled = false";
     let form = html! {
-        form method="post" onsubmit=(submit_once) {
+        form method="post" {
             p { label { "Email " input name="email" type="email"; } }
             p { label { "Password " input name="password" type="password"; } }
             button { (button) }
@@ -162,25 +169,29 @@ async fn sign_out(session: Session) -> Reply {
 
 // 5. The site and its routes
 
-#[tokio::main]
-async fn main() -> Result<(), BoxError> {
-    tracing_subscriber::fmt::init();
-    let site = Site::from_env()?;
-
-    let db = Db(SqlitePool::connect("sqlite:users.db?mode=rwc").await?);
-    sqlx::query(TABLE).execute(&db.0).await?;
-    let store = store_sqlite::SqliteStore::open("sessions.db").await?;
-    let sessions = Sessions::builder(store).users(db.clone()).build();
-
+fn routes(db: Db) -> Router {
     let show = |button| get(move |session, query| form(session, query, button));
-    let app = Router::new()
+    Router::new()
         .route("/", get(home))
         .route_layer(require_sign_in("/sign-in"))
         .route("/sign-up", show("Sign up").post(sign_up))
         .route("/sign-in", show("Sign in").post(sign_in))
         .route("/sign-out", post(sign_out))
-        .layer(SessionLayer::for_site(sessions, &site))
-        .with_state(db);
+        .with_state(db)
+}
+
+#[tokio::main]
+async fn main() -> Result<(), BoxError> {
+    tracing_subscriber::fmt::init();
+    let site = Site::from_env()?;
+
+    // In a container, put both files on a volume.
+    let db = Db(SqlitePool::connect("sqlite:users.db?mode=rwc").await?);
+    sqlx::query(TABLE).execute(&db.0).await?;
+    let store = store_sqlite::SqliteStore::open("sessions.db").await?;
+
+    let sessions = Sessions::builder(store).users(db.clone()).build();
+    let app = routes(db).layer(SessionLayer::for_site(sessions, &site));
 
     let listener = tokio::net::TcpListener::bind("127.0.0.1:3000").await?;
     Ok(axum::serve(listener, app).await?)

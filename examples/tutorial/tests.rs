@@ -1,7 +1,40 @@
-//! Runs the handlers of the tutorial.
+//! Runs the program of the tutorial, and the files that the guide adds to it.
 
 // Not a module, because the handlers are private.
 include!("main.rs");
+
+mod cart;
+
+/// The program as it is once the reader has added the cart.
+mod with_cart {
+    use super::*;
+
+    fn routes(db: Db) -> Router {
+        super::routes(db).merge(cart::routes())
+    }
+
+    mod tests {
+        include!("testing.rs");
+    }
+}
+
+#[test]
+fn the_guide_shows_the_files_that_are_tested() {
+    let session_data = include_str!("../../docs/guide/session-data.md");
+    let cart = test_servers::code_block(session_data, "rs");
+    assert_eq!(cart, include_str!("cart.rs"));
+
+    let testing = include_str!("../../docs/guide/testing.md");
+    let tests = test_servers::code_block(testing, "rs");
+    assert_eq!(tests, include_str!("testing.rs"));
+}
+
+/// The browser's tests run the script in these two files.
+#[test]
+fn the_guard_against_double_clicks_is_the_one_that_is_tested() {
+    assert!(include_str!("../accounts/guards.rs").contains(SUBMIT_ONCE));
+    assert!(include_str!("../tests/once/printed.rs").contains(SUBMIT_ONCE));
+}
 
 async fn start() -> (tempfile::TempDir, session_tower::testing::TestApp) {
     let (folder, file, store) = crate::database().await;
@@ -11,13 +44,7 @@ async fn start() -> (tempfile::TempDir, session_tower::testing::TestApp) {
     sqlx::query(TABLE).execute(&db.0).await.unwrap();
 
     let app = crate::with_users(store, db.clone(), |sessions| {
-        Router::new()
-            .route("/", get(home))
-            .route("/sign-up", post(sign_up))
-            .route("/sign-in", post(sign_in))
-            .route("/sign-out", post(sign_out))
-            .layer(SessionLayer::for_site(sessions, &crate::site()))
-            .with_state(db)
+        routes(db).layer(SessionLayer::for_site(sessions, &crate::site()))
     });
     (folder, app)
 }

@@ -1,6 +1,5 @@
-//! The checkout of `docs/guide/session-data.md` and the mailed code of `docs/topics/mfa.md`, in a
-//! small site. The browser's tests serve it too. The parent module takes the payments and the
-//! mails.
+//! The checkout of `docs/reference/api.md` and the mailed code of `docs/topics/mfa.md`, in a small
+//! site. The browser's tests serve it too. The parent module takes the payments and the mails.
 
 use axum::extract::Path;
 use axum::response::{Html, IntoResponse, Redirect, Response};
@@ -19,9 +18,9 @@ fn checkout_routes() -> Router {
 async fn review(session: Session) -> Result<Html<String>, Error> {
     let cart = session.get(CART).await?.unwrap_or_default();
     let form = format!(
-        "<form method=post onsubmit='this.order.disabled = true'>
+        "<form method=post>
            <input type=hidden name=cart value='{cart:?}'>
-           <button name=order>Order {cart:?}</button>
+           <button>Order {cart:?}</button>
          </form>"
     );
     page_with_flash_messages(&session, form).await
@@ -66,8 +65,8 @@ async fn put_back(session: &Session, cart: &[u32], reason: &str) -> Result<Redir
 }
 
 const MAILED: Key<MailedCode> = Key::new("mailed-code");
-const CODE_FORM: &str = "<form method=post onsubmit='this.send.disabled = true'>
-    <input name=code autocomplete=one-time-code> <button name=send>Sign in</button></form>";
+const CODE_FORM: &str = "<form method=post>
+    <input name=code autocomplete=one-time-code> <button>Sign in</button></form>";
 
 fn code_routes() -> Router {
     Router::new()
@@ -143,7 +142,7 @@ pub(super) fn routes() -> Router {
     };
     let me = async |session: Session| {
         let user = session.subject().await?.unwrap_or_default();
-        page_with_flash_messages(&session, user).await
+        Ok::<_, Error>(Html(user))
     };
     let add = async |session: Session, Path(id): Path<u32>| {
         let with_item = |cart: Option<Vec<u32>>| [cart.unwrap_or_default(), vec![id]].concat();
@@ -160,10 +159,18 @@ pub(super) fn routes() -> Router {
         .route("/orders", get(orders))
 }
 
+const SUBMIT_ONCE: &str = "
+    let submittedAt = 0;
+    addEventListener('pagehide', () => submittedAt = 0);
+    addEventListener('submit', event => {
+        if (Date.now() - submittedAt < 20000) event.preventDefault();
+        else submittedAt = Date.now();
+    });";
+
 async fn page_with_flash_messages(session: &Session, body: String) -> Result<Html<String>, Error> {
     let messages = session.flash_messages().await?;
     let texts: String = messages.into_iter().map(|message| message.text).collect();
-    Ok(Html(texts + &body))
+    Ok(Html(format!("<script>{SUBMIT_ONCE}</script>{texts}{body}")))
 }
 
 pub(super) enum Payment {

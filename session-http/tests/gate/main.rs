@@ -69,11 +69,11 @@ fn each_credential_of_the_gate_has_a_column() {
 #[test]
 fn the_manual_shows_the_table() {
     let (manual, table) = (
-        include_str!("../../../docs/guide/security.md"),
+        include_str!("../../../docs/reference/security-reference.md"),
         table::markdown(),
     );
     assert!(
         manual.contains(&table),
-        "docs/guide/security.md lacks:\n{table}"
+        "docs/reference/security-reference.md lacks:\n{table}"
     );
 }

@@ -78,8 +78,9 @@ async fn a_double_click_and_a_decline(tab: &Tab) {
     DECLINE.notify_one();
     tab.says("The payment was declined").await;
 
-    // Without the form's script, the second click cancels the first request.
-    tab.shows("document.forms[0].onsubmit = null; true").await;
+    // Without the page's script, the second click cancels the first request.
+    let bypass = "addEventListener('submit', event => event.stopPropagation(), true); true";
+    tab.shows(bypass).await;
     click_twice(tab).await;
     tab.says("reload to see the result").await;
     DECLINE.notify_one();
