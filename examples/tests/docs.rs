@@ -125,7 +125,7 @@ fn the_pages_show_the_files_that_are_tested() {
     }
 
     let page = read("../docs/accounts.md".into());
-    let files = ["magic_link", "reset", "change_password", "delete_account"];
+    let files = ["magic_link", "reset", "delete_account"];
     assert_eq!(code_blocks(&page, "rust").count(), files.len());
     for (shown, file) in code_blocks(&page, "rust").zip(files) {
         let code = unindented(&read(format!("accounts/{file}.rs")));
