@@ -77,7 +77,7 @@ pub async fn show_life(url: &str, out: &mut impl Write) -> Result<(), BoxError> 
     )?;
 
     let life = Duration::from_secs(5 * 60);
-    let shorten = async |session: SessionHandle| session.expire_in(life).await;
+    let shorten = async |session: SessionHandle| session.expire_within(life).await;
     sessions.run(&mut token, shorten).await?;
     writeln!(
         out,

@@ -47,7 +47,7 @@ impl App {
 fn router(app: App) -> Router {
     // Forms and scripts from other sites are refused on all routes; API clients may send JSON.
     let same_origin = SameOrigin::new()
-        .with_unsafe_methods(true)
+        .with_check_on_all_routes(true)
         .with_json_programs(true);
     // The demo has no public address: it runs on any host, and its flags choose the cookie. Your
     // application has one, so use `for_site` there.

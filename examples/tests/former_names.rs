@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use session_core::{Keep, SessionStore as _, Sessions, SignIn, Subject};
 use session_token::{Secret, Tokens};
-use session_tower::Binding;
+use session_tower::{Binding, SameOrigin};
 use store_cluster::ClusterStore;
 use store_memory::MemoryStore;
 use store_mysql::MySqlStore;
@@ -66,6 +66,12 @@ fn former_setters_set_the_same() {
         |binding| binding.with_lifetime(TIME).unwrap(),
     );
 
+    assert_same(
+        SameOrigin::new,
+        |csrf| csrf.with_unsafe_methods(true),
+        |csrf| csrf.with_check_on_all_routes(true),
+    );
+
     let sessions = Sessions::new(store);
     let tokens = || {
         let secret = Secret::parse(&"0123456789abcdef".repeat(4)).unwrap();
@@ -103,6 +109,18 @@ async fn former_sign_outs_end_the_same_sessions() {
     assert_eq!(ended.await.unwrap(), [devices[1].id]);
 
     assert_eq!(sessions.sign_out("alice").await.unwrap(), 1);
+}
+
+#[tokio::test]
+async fn the_former_expiry_shortens_a_session() {
+    let sessions = Sessions::new(MemoryStore::new());
+    let mut token = sign_in(&sessions).await;
+
+    let shortening = sessions.run(&mut token, async |session| {
+        session.expire_in(TIME).await?;
+        session.time_left().await
+    });
+    assert!(shortening.await.unwrap().unwrap() <= TIME);
 }
 
 #[cfg(unix)]

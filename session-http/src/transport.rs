@@ -138,7 +138,7 @@ impl Transport {
     }
 
     /// Configures CSRF protection. On a [`Site`](crate::Site), it stays on for all routes unless
-    /// [`SameOrigin::with_unsafe_methods`] turns it off.
+    /// [`SameOrigin::with_check_on_all_routes`] turns it off.
     #[must_use]
     #[doc(alias = "CSRF", alias = "with_csrf_protection")]
     pub fn with_same_origin(mut self, same_origin: SameOrigin) -> Self {

@@ -136,7 +136,7 @@ pub(crate) fn of_implied_csrf_check() {
         tracing::warn!(
             "`SameSite=None` has turned on the CSRF check, which refused a request. If that was \
              one of yours, name its origin with `SameOrigin::with_origins`; only if the \
-             application has a check of its own, set `with_unsafe_methods(false)`"
+             application has a check of its own, set `with_check_on_all_routes(false)`"
         );
     });
 }

@@ -255,8 +255,9 @@ async fn a_request_without_a_host_is_not_blamed_on_a_proxy() {
 #[tokio::test]
 async fn a_laxer_inner_layer_is_told_that_it_has_no_effect() {
     let sessions = Sessions::new(MemoryStore::new());
-    let checks =
-        |is_on| Transport::new().with_same_origin(SameOrigin::new().with_unsafe_methods(is_on));
+    let checks = |is_on| {
+        Transport::new().with_same_origin(SameOrigin::new().with_check_on_all_routes(is_on))
+    };
     let admin = transport(CookieOptions::new().with_name("admin"));
     for (outer, inner, is_told) in [
         (Transport::new(), checks(true), false),
@@ -455,6 +456,6 @@ async fn a_csrf_check_that_only_the_cookie_has_turned_on_is_explained_once() {
             let (exchange, session) = transport.read(&sessions, (&form).into());
             exchange.guard(&session).await.unwrap_err();
         });
-        assert_eq!(log.await.contains("with_unsafe_methods"), is_told);
+        assert_eq!(log.await.contains("with_check_on_all_routes"), is_told);
     }
 }

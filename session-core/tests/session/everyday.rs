@@ -166,8 +166,8 @@ async fn a_cookie_lives_no_longer_than_a_session_that_is_shortened_at_once() {
     let session = world.request(&Jar::default());
     session.insert("n", &1).await.unwrap();
     let minute = Duration::from_secs(60);
-    session.expire_in(minute).await.unwrap();
-    session.expire_in(10 * minute).await.unwrap();
+    session.expire_within(minute).await.unwrap();
+    session.expire_within(10 * minute).await.unwrap();
     match session.commit(HandlerOutcome::Answered).await.cookie {
         CookieAction::Set { max_age, .. } => assert_eq!(max_age, minute),
         other => panic!("no cookie: {other:?}"),
@@ -226,8 +226,12 @@ async fn a_session_can_be_given_less_time_and_never_more() {
     let mut jar = Jar::default();
     world.sign_in(&mut jar, "alice").await;
     let minute = Duration::from_secs(60);
-    world.request(&jar).expire_in(minute).await.unwrap();
-    world.request(&jar).expire_in(10 * minute).await.unwrap();
+    world.request(&jar).expire_within(minute).await.unwrap();
+    world
+        .request(&jar)
+        .expire_within(10 * minute)
+        .await
+        .unwrap();
     world.pass(59);
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
     world.pass(1);

@@ -326,8 +326,8 @@ async fn expire_in_limits_the_session_that_a_later_write_creates() {
         let world = World::new();
         let mut jar = Jar::default();
         let session = world.request(&jar);
-        session.expire_in(minute).await.unwrap();
-        session.expire_in(2 * minute).await.unwrap();
+        session.expire_within(minute).await.unwrap();
+        session.expire_within(2 * minute).await.unwrap();
         assert_eq!(session.id().await.unwrap(), None);
         if updates {
             session.update("n", |_| 1).await.unwrap();

@@ -12,7 +12,8 @@ pub enum SameSite {
     Lax,
     /// All requests, the forms of other sites included. Requires `Secure`, and turns on CSRF
     /// protection for unsafe methods unless
-    /// [`SameOrigin::with_unsafe_methods`](crate::SameOrigin::with_unsafe_methods) says otherwise.
+    /// [`SameOrigin::with_check_on_all_routes`](crate::SameOrigin::with_check_on_all_routes) says
+    /// otherwise.
     None,
 }
 

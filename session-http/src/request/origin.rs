@@ -88,9 +88,16 @@ impl SameOrigin {
     /// every site.
     #[must_use]
     #[doc(alias = "csrf_protection")]
-    pub const fn with_unsafe_methods(mut self, unsafe_methods: bool) -> Self {
-        self.unsafe_methods = Some(unsafe_methods);
+    pub const fn with_check_on_all_routes(mut self, is_on: bool) -> Self {
+        self.unsafe_methods = Some(is_on);
         self
+    }
+
+    /// The former name of [`with_check_on_all_routes`](Self::with_check_on_all_routes).
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_unsafe_methods(self, is_on: bool) -> Self {
+        self.with_check_on_all_routes(is_on)
     }
 
     /// Lets requests from any origin reach the paths for which `is_exempt` returns `true`, such as
@@ -196,7 +203,7 @@ impl SameOrigin {
     }
 
     /// Returns `true` if this request must be shown to come from the application before any handler
-    /// sees it. With [`SameOrigin::for_browsers`] or [`SameOrigin::with_unsafe_methods`], that
+    /// sees it. With [`SameOrigin::for_browsers`] or [`SameOrigin::with_check_on_all_routes`], that
     /// applies to unsafe methods and to requests that open a WebSocket.
     #[must_use]
     #[doc(alias = "needs_csrf_check")]

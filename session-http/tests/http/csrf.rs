@@ -214,7 +214,7 @@ fn unsafe_methods_and_sockets_get_the_csrf_check_if_the_application_wants_that()
     let guarded = |guard: &SameOrigin, method| guard.guards(RequestHead::from(&request(method)));
     let (off, on) = (
         SameOrigin::new(),
-        SameOrigin::new().with_unsafe_methods(true),
+        SameOrigin::new().with_check_on_all_routes(true),
     );
     for method in ["POST", "PUT", "PATCH", "DELETE", "CONNECT", "PURGE"] {
         assert!(guarded(&on, method), "{method}");
@@ -239,7 +239,7 @@ async fn guarded(world: &World, request: request::Builder) -> Result<(), Problem
 /// SECURITY 45
 #[tokio::test]
 async fn a_csrf_token_in_the_header_proves_what_nothing_else_does() {
-    let guard = SameOrigin::new().with_unsafe_methods(true);
+    let guard = SameOrigin::new().with_check_on_all_routes(true);
     let world = World::with(Transport::new().with_same_origin(guard));
     let token = world.signed_in("alice").await;
     let done = world.play(with_token(&token), async |_| {}).await;

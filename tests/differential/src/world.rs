@@ -134,7 +134,7 @@ pub(crate) fn transport(setup: &Setup, is_partitioned: bool) -> Transport {
     }
     if setup.has(Feature::OptIns) {
         cookie = cookie.with_cross_site_writes(true);
-        transport = transport.with_same_origin(SameOrigin::new().with_unsafe_methods(false));
+        transport = transport.with_same_origin(SameOrigin::new().with_check_on_all_routes(false));
     }
     transport.with_cookie(cookie.build().unwrap())
 }

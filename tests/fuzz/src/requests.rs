@@ -18,7 +18,7 @@ pub fn requests(input: &[u8]) {
         let Some((request, has_credential)) = request(input, &application).await else {
             return;
         };
-        let guard = SameOrigin::new().with_unsafe_methods(true);
+        let guard = SameOrigin::new().with_check_on_all_routes(true);
         let transport = Transport::new().with_tokens(application.tokens.clone());
         let transport = transport.with_same_origin(guard);
         let sessions = &application.sessions;

@@ -92,7 +92,7 @@ impl Given {
             .build()
             .unwrap();
         let transport = choose(Transport::new(), &tokens);
-        let guard = SameOrigin::new().with_unsafe_methods(true);
+        let guard = SameOrigin::new().with_check_on_all_routes(true);
         let admin_cookie = CookieOptions::new().with_name("__Secure-admin");
         let admin_cookie = admin_cookie.with_path("/admin").build();
         let site = Site {

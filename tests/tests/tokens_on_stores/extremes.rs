@@ -67,7 +67,7 @@ async fn serves_a_user(store: SharedStore) {
     let ticket = sessions.begin_sign_in("alice").await.unwrap();
     session.sign_in(SignIn::new(ticket)).await.unwrap();
     session.insert("cart", &2).await.unwrap();
-    session.expire_in(Duration::MAX).await.unwrap();
+    session.expire_within(Duration::MAX).await.unwrap();
     let first = tokens.issue(&session).await.unwrap();
     let second = trade(&tokens, &first).await.unwrap();
 

@@ -49,7 +49,7 @@ impl SessionHandle {
         .await?;
 
         if idle.is_none() && life < left && self.live().is_some() {
-            self.expire_in(life).await?;
+            self.expire_within(life).await?;
         }
         Ok(())
     }

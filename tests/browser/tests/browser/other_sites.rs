@@ -287,7 +287,7 @@ async fn a_form_without_an_origin_is_refused_with_a_hint() {
 async fn a_web_socket_opens_for_the_pages_for_which_forms_work() {
     let count = Count::default();
     let guarded = |sessions| {
-        let guard = SameOrigin::new().with_unsafe_methods(true);
+        let guard = SameOrigin::new().with_check_on_all_routes(true);
         // The cookie comes along from every site: CSRF protection alone decides.
         let cookie = CookieOptions::new().with_same_site(SameSite::None).build();
         let layer = SessionLayer::new(sessions).with_cookie(cookie.unwrap());

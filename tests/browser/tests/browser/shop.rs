@@ -117,7 +117,7 @@ fn app(customers: Sessions, administrators: Sessions) -> Router {
     let guard = || {
         SameOrigin::new()
             .with_forwarded(true)
-            .with_unsafe_methods(true)
+            .with_check_on_all_routes(true)
     };
     let form = || get(sign_in_form).post(sign_in);
     let cookie = CookieOptions::new().with_name("__Host-admin").build();

@@ -42,7 +42,7 @@ const LIFE: u64 = 600;
 const OFFER: &str = "secure-session-registration";
 
 async fn world(given: Given) -> World {
-    let guard = SameOrigin::new().with_unsafe_methods(true);
+    let guard = SameOrigin::new().with_check_on_all_routes(true);
     let world = given.with(|transport, _| {
         let transport = transport
             .with_same_origin(guard)

@@ -60,7 +60,7 @@ async fn a_refused_sign_in_says_what_is_missing(given: Given) {
 
 /// SECURITY 45
 async fn the_csrf_check_refuses_before_the_handler_if_the_application_wants_that(given: Given) {
-    let guard = SameOrigin::new().with_unsafe_methods(true);
+    let guard = SameOrigin::new().with_check_on_all_routes(true);
     let world = given.with_csrf(guard).await;
     for request in foreign("/") {
         let response = world.play(request, never_reached);

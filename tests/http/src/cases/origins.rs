@@ -19,7 +19,7 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn guarded(given: &Given, guard: SameOrigin) -> World {
-    given.with_csrf(guard.with_unsafe_methods(true)).await
+    given.with_csrf(guard.with_check_on_all_routes(true)).await
 }
 
 fn from(origin: &str) -> request::Builder {

@@ -44,7 +44,7 @@ MC4CAQAwBQYDK2VwBCIEICpX437HoiG9K8UrlwgJHw8zwN3e0BpmrNYAtreZ4+wj
 
 /// An application with tokens, and with CSRF protection for all unsafe methods.
 pub(super) async fn world(given: Given) -> World {
-    let guard = SameOrigin::new().with_unsafe_methods(true);
+    let guard = SameOrigin::new().with_check_on_all_routes(true);
     let world = given.with(|transport, tokens| {
         transport
             .with_same_origin(guard)

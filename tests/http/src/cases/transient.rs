@@ -37,7 +37,7 @@ async fn write(session: SessionHandle, how: &str) -> Result<StatusCode, SessionE
         "take_item" => _ = session.take_item("roles", |_: &String| true).await?,
         "clear" => session.clear().await?,
         "renew" => session.renew().await?,
-        _ => session.expire_in(Duration::ZERO).await?,
+        _ => session.expire_within(Duration::ZERO).await?,
     }
     Ok(StatusCode::OK)
 }
@@ -59,7 +59,7 @@ async fn a_write_with_a_token_that_opens_nothing_is_refused(given: Given) {
             "take_item",
             "clear",
             "renew",
-            "expire_in",
+            "expire_within",
         ] {
             let response = world
                 .play(by(post("/"), &held), |session| write(session, how))
