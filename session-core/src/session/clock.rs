@@ -135,7 +135,7 @@ impl StoreClock {
                 tracing::info!(
                     target: TARGET,
                     "this machine's clock is back in sync with the store's"
-                )
+                );
             }
             _ => {}
         }
