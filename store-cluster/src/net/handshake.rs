@@ -453,7 +453,7 @@ mod tests {
         refuses(Refusal::Cluster, |other| other.cluster = "staging".into());
         refuses(Refusal::Sharding, |other| other.terms.sharding = [2; 8]);
         refuses(Refusal::TicketLifetime, |other| {
-            other.terms.ticket_lifetime /= 2
+            other.terms.ticket_lifetime /= 2;
         });
         refuses(Refusal::MaxSkew, |other| other.terms.max_skew *= 2);
         refuses(Refusal::SameNode, |other| other.peer.incarnation = 1);
