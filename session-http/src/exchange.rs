@@ -10,15 +10,17 @@ use http::StatusCode;
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use http::response::Parts;
 use session_core::adapter::{Commit, CommitOutcome, CookieAction, HandlerOutcome};
-use session_core::{Client, SessionError, SessionHandle, Verdict};
+use session_core::{Client, ErrorKind, SessionError, SessionHandle, Verdict};
 use session_token::Tokens;
 
 use crate::cookie;
 use crate::request::head::{DropReason, Name};
 use crate::request::open::{Carrier, Request};
 use crate::request::verdict::OriginVerdict;
+use crate::response::error_page::{ErrorPage, WrongAddress};
 use crate::response::problem::{self, Problem};
 use crate::response::{error_page, replacement};
+use crate::site::Site;
 use crate::tokens::{Credential, TokenEndpoint};
 use crate::transport::{Transport, WhenEnded};
 use crate::warning::{self, DiscardReason};
@@ -190,31 +192,43 @@ impl<'t> Exchange<'t> {
             warning::of_discarded_writes(&self.transport.cookie, reason);
         }
 
-        // Browsers do not separate cookies by port, so the one that is replaced may belong to
-        // another application on the host.
-        if matches!(commit.cookie, CookieAction::Set { .. })
-            && self.may_share_cookie(session)
-            && matches!(Box::pin(session.verdict()).await, Ok(Verdict::Unknown))
-        {
-            warning::of_shared_cookie(&self.transport.cookie);
+        let sets_cookie = matches!(commit.cookie, CookieAction::Set { .. }) && self.is_by_cookie();
+        if sets_cookie && commit.was_used {
+            Box::pin(self.observe_new_cookie(session, &commit)).await;
         }
 
+        // `Sessions` log outages and full sessions themselves, without a line for each request.
         if let CommitOutcome::Failed(error) = &commit.outcome
             && !error.kind().is_outage()
+            && error.kind() != ErrorKind::TooLarge
         {
             let error = &**error as &dyn std::error::Error;
-            tracing::error!(error, "a session was not committed");
+            tracing::error!(error, "a session could not be saved");
         }
 
         commit
     }
 
-    /// Returns `true` if a developer's browser asks for a port, with a cookie in the format of
-    /// ours. In production, unknown cookies are those of sessions that have expired.
+    /// Looks for reasons why the cookie that `commit` sets may not last, for the log.
+    async fn observe_new_cookie(&self, session: &SessionHandle, commit: &Commit) {
+        let Ok(verdict @ (Verdict::None | Verdict::Unknown)) = session.verdict().await else {
+            return;
+        };
+
+        self.expect_cookie(session.sessions(), commit);
+        if verdict == Verdict::Unknown && self.may_share_cookie(session) {
+            let is_local = self.transport.is_direct(&self.request.head);
+            warning::of_shared_cookie(&self.transport.cookie, is_local);
+        }
+    }
+
+    /// Returns `true` if the request's cookie may belong to another application on the host: it has
+    /// our format, and the address has a port or a path, by which browsers do not separate it.
     fn may_share_cookie(&self, session: &SessionHandle) -> bool {
         let head = &self.request.head;
         let is_local = head.names_port() && !head.is_proxied() && self.transport.is_direct(head);
-        if !is_local || !self.is_by_cookie() || !self.presents_token() {
+        let may_share_host = is_local || self.transport.site().is_some_and(Site::has_port_or_path);
+        if !may_share_host || !self.presents_token() {
             return false;
         }
 
@@ -304,9 +318,22 @@ impl<'t> Exchange<'t> {
         }
 
         let home = self.transport.home(head);
-        let page = self.transport.error_page(problem, &home, None, headers)?;
+        let site = self.transport.site();
+        let site_url = site.map(|site| site.url("/")).unwrap_or_default();
+        let wrong_address = match site {
+            Some(site) if site.refuses(head) => Some(WrongAddress::Development),
+            Some(site) if problem.is_cross_origin() && site.is_opened_without_https(head) => {
+                Some(WrongAddress::PlainHttp {
+                    site_url: &site_url,
+                })
+            }
+            _ => None,
+        };
+
+        let page = ErrorPage::new(problem, &home).with_wrong_address(wrong_address);
+        let html = self.transport.render(page, headers)?;
         error_page::describe(headers);
-        Some(page)
+        Some(html)
     }
 
     pub(crate) fn is_by_cookie(&self) -> bool {

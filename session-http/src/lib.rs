@@ -36,7 +36,7 @@
 //! | presents an unknown token and reads | no `Set-Cookie` |
 //! | presents a superseded token | no `Set-Cookie`, unless it signs in or out |
 //! | writes to a session that ended meanwhile | 409 if its method is unsafe, and no `Set-Cookie` |
-//! | uses the session and the store is unreachable | 503, and no `Set-Cookie` but that of a completed sign-in |
+//! | uses the session and the store is unreachable | 503; no `Set-Cookie`, except that a completed sign-in sets the cookie, and a sign-out removes it even if it fails |
 //!
 //! With [`Sticky`], a second cookie names the server that has the session.
 //!
@@ -76,6 +76,7 @@ mod cookie;
 mod exchange;
 mod header;
 mod legacy_cookie;
+mod missing_cookie;
 mod request;
 mod response;
 mod settings;

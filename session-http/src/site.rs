@@ -13,6 +13,9 @@ use crate::{SessionCookie, warning};
 /// The environment variable with the address.
 const VARIABLE: &str = "SITE_URL";
 
+/// The environment variable that permits an `http://` address on another machine.
+const ALLOW_HTTP: &str = "SITE_ALLOW_HTTP";
+
 /// The address of a debug build without [`VARIABLE`].
 const DEVELOPMENT: &str = "http://127.0.0.1:3000";
 
@@ -37,7 +40,7 @@ const DEVELOPMENT: &str = "http://127.0.0.1:3000";
 /// An `https://` site may be served on other hosts as well, which then share its sessions. With a
 /// path, every route behind the layer counts as below it: leave the path out if some are not.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias("base_url", "APP_URL", "SITE_URL"))]
+#[doc(alias("base_url", "APP_URL", "SITE_URL", "SITE_ALLOW_HTTP"))]
 pub struct Site {
     /// In its normal form.
     origin: String,
@@ -51,13 +54,18 @@ enum Kind {
     Https,
     /// Plain HTTP on a developer's machine.
     Development,
-    /// Plain HTTP anywhere, because the application asked for it.
+    /// Plain HTTP anywhere, because the application or its operator asked for it.
     Insecure,
 }
 
 impl Site {
     /// Reads the address from the environment variable `SITE_URL`. Without it, a debug build takes
     /// `http://127.0.0.1:3000`.
+    ///
+    /// An `http://` address on another machine also needs `SITE_ALLOW_HTTP=true`. It is then read
+    /// as by [`Site::allowing_http`], with a warning in the log. `1`, `yes`, `y` and `on` mean the
+    /// same, in any case; `false`, `0`, `no`, `n`, `off` and an empty value mean no. With any other
+    /// address, this variable is not read.
     ///
     /// ```
     /// let site = session_http::Site::from_env()?;
@@ -67,12 +75,20 @@ impl Site {
     ///
     /// # Errors
     ///
-    /// If a release build lacks the variable; otherwise as [`Site::new`].
+    /// If a release build lacks `SITE_URL`, or `SITE_ALLOW_HTTP` is needed and is neither yes nor
+    /// no; otherwise as [`Site::new`].
     pub fn from_env() -> Result<Self, InvalidSite> {
-        match env::var_os(VARIABLE) {
-            Some(address) => Self::new(&address.to_string_lossy()),
-            None if cfg!(debug_assertions) => Self::new(DEVELOPMENT),
-            None => Err(InvalidSite::Unset),
+        let address = match env::var_os(VARIABLE) {
+            Some(address) => address.to_string_lossy().into_owned(),
+            None if cfg!(debug_assertions) => DEVELOPMENT.to_owned(),
+            None => return Err(InvalidSite::Unset),
+        };
+
+        match Self::new(&address) {
+            Err(InvalidSite::PlainHttp(_)) if is_http_allowed()? => {
+                Self::allowing_http(&address).inspect(warning::of_allowed_http)
+            }
+            result => result,
         }
     }
 
@@ -111,9 +127,7 @@ impl Site {
     }
 
     fn parse(address: &str) -> Option<Self> {
-        // A file such as `.env` can leave white space, quotes or a byte order mark around a value.
-        let address =
-            address.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c));
+        let address = unquoted(address);
         let (scheme, authority, path) = split_url(address)?;
 
         let kind = match scheme.to_ascii_lowercase().as_str() {
@@ -177,6 +191,10 @@ impl Site {
         self.home.trim_end_matches('/')
     }
 
+    pub(crate) fn has_port_or_path(&self) -> bool {
+        without_port(&self.origin) != self.origin || !self.base_path().is_empty()
+    }
+
     pub(crate) fn is_https(&self) -> bool {
         self.kind == Kind::Https
     }
@@ -206,6 +224,16 @@ impl Site {
         head.is_forwarded_https() || hosts.into_iter().flatten().any(is_public)
     }
 
+    /// Returns `true` if this is an `https://` address, and a page has sent the request over plain
+    /// HTTP: browsers then send `Origin` without `Sec-Fetch-Site`.
+    pub(crate) fn is_opened_without_https(&self, head: &Head) -> bool {
+        let is_plain_page = head
+            .text(Name::Origin)
+            .is_some_and(|origin| origin.starts_with("http://") || origin == "null");
+        let is_https = head.has(Name::SecFetchSite) || head.is_forwarded_https();
+        self.is_https() && is_plain_page && !is_https
+    }
+
     /// Returns `cookie` in the form that browsers keep on this site.
     pub(crate) fn adapt(&self, cookie: SessionCookie) -> SessionCookie {
         if !self.is_https() {
@@ -217,6 +245,22 @@ impl Site {
         }
         cookie
     }
+}
+
+/// Reads [`ALLOW_HTTP`]. Compose files and templates pass an empty value for one that is not set.
+fn is_http_allowed() -> Result<bool, InvalidSite> {
+    let value = env::var_os(ALLOW_HTTP).unwrap_or_default();
+    match &*unquoted(&value.to_string_lossy()).to_ascii_lowercase() {
+        "true" | "1" | "yes" | "y" | "on" => Ok(true),
+        "false" | "0" | "no" | "n" | "off" | "" => Ok(false),
+        _ => Err(InvalidSite::MalformedAllowHttp),
+    }
+}
+
+/// Removes the white space, quotes or byte order mark that a file such as `.env` can leave around
+/// a value.
+fn unquoted(value: &str) -> &str {
+    value.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c))
 }
 
 impl Transport {
@@ -261,15 +305,21 @@ pub enum InvalidSite {
     /// The text is not an address. It is not repeated, because it may hold a password.
     #[error(
         "the site's address (SITE_URL) must look like https://example.com or \
-         https://example.com:8443/shop: in ASCII, and without a user, a query or a fragment"
+         https://example.com:8443/shop, without a user name, a query or a fragment. Write an \
+         international domain name in punycode (xn--...), and percent-encode the path"
     )]
     Malformed,
     /// This origin has `http://`, and is not this machine.
     #[error(
-        "on {0}, anybody on the network could steal sessions. Use https://, even if a proxy \
-         terminates TLS; http://localhost while you develop; or `Site::allowing_http`"
+        "{0} is plain HTTP, so anybody on the network could steal sessions. Use https://, even if \
+         a proxy terminates TLS, or http://localhost while you develop. To accept the risk, set \
+         SITE_ALLOW_HTTP=true (a program that does not use `Site::from_env` must call \
+         `Site::allowing_http` instead)"
     )]
     PlainHttp(String),
+    /// `SITE_ALLOW_HTTP` is neither yes nor no.
+    #[error("SITE_ALLOW_HTTP must be true or false (or 1 or 0, yes or no, on or off)")]
+    MalformedAllowHttp,
 }
 
 /// Shows the message, because `main` prints its error with `Debug`.

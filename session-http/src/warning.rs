@@ -4,6 +4,7 @@
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use session_core::Client;
 use tracing::Level;
 use tracing::level_filters::LevelFilter;
 
@@ -13,13 +14,14 @@ use crate::site::Site;
 
 /// The hint for a developer who opened the application from another machine, such as a phone.
 pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came over plain HTTP \
-    from another machine. While you develop, make the session layer with `for_site` and \
+    from another machine. While you develop, create the session layer with `for_site` and \
     `Site::allowing_http`, or open the page as `localhost`. In production, serve HTTPS";
 
 /// The hint for somebody who has deployed an application with its development address.
 pub(crate) const DEVELOPMENT_SITE: &str = "the site's address is for development, but the request \
-    came for another host, or over HTTPS. Set SITE_URL to the public address, such as \
-    https://example.com. For plain HTTP from another machine, use `Site::allowing_http`";
+    was for another host, or used HTTPS. Set SITE_URL to the public address, such as \
+    https://example.com. An http:// address also needs SITE_ALLOW_HTTP=true (in code: \
+    `Site::allowing_http`)";
 
 /// The hint for a developer whose page is on another site than the application.
 pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site made the request. \
@@ -30,10 +32,14 @@ pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site 
 pub(crate) const PROTECTED_SIGN_IN: &str = "the sign-in page is behind `require_sign_in` itself. \
     In axum, add its route after that layer; in actix-web, register it before that scope";
 
+/// The advice for two applications that overwrite each other's cookie.
+const SEPARATE_COOKIES: &str =
+    "give each its own cookie name (`CookieOptions::with_name`), or its own host name";
+
 /// Logs why a correct password may get 401.
 pub(crate) fn of_protected_sign_in() {
     static ONCE: Once = Once::new();
-    ONCE.call_once(|| tracing::warn!("if nobody can sign in, then {PROTECTED_SIGN_IN}"));
+    ONCE.call_once(|| tracing::warn!("sign-ins may fail with 401: {PROTECTED_SIGN_IN}"));
 }
 
 /// Logs why nobody stays signed in: each reason once per process.
@@ -61,8 +67,8 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
             &DOMAIN,
             "its domain does not cover the requested host, unless a proxy replaced that, or is a \
              public suffix such as `co.uk`",
-            "a browser will drop the session's cookie: leave out `CookieOptions::with_domain`, \
-             or name a domain of your own that the host is in",
+            "a browser will drop the session's cookie: remove `CookieOptions::with_domain`, or \
+             set it to a domain of yours that includes the host",
         ),
     };
 
@@ -72,6 +78,23 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
         if cfg!(debug_assertions) && LevelFilter::current() == LevelFilter::OFF {
             eprintln!("{message} ({reason})");
         }
+    });
+}
+
+/// Logs, once per process, why a sign-in leads back to its form.
+pub(crate) fn of_missing_cookie(cookie: &SessionCookie, user_agent: Option<&[u8]>) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let client = Client::new(None, user_agent);
+        tracing::warn!(
+            cookie = cookie.name(),
+            browser = client.browser.as_deref(),
+            "a browser signed in, but did not send the session cookie with its next page. Likely \
+             causes: a proxy adds `Secure` over plain HTTP, or rewrites the cookie's path or \
+             domain (in nginx: `proxy_cookie_flags`, `proxy_cookie_path`); the site is in a frame \
+             on another host, or was not opened at its own address (SITE_URL); the browser blocks \
+             cookies, or still has a `Secure` cookie of this name from HTTPS"
+        );
     });
 }
 
@@ -92,13 +115,13 @@ pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason)
     let (once, reason) = match reason {
         DiscardReason::Path => (
             &PATH,
-            "the request is outside the cookie's path: if a proxy removes the beginning of \
-             paths, name it with `with_base_path`",
+            "the request is outside the cookie's path: if a proxy strips a path prefix, set \
+             that with `with_base_path`",
         ),
         DiscardReason::Host => (
             &HOST,
-            "the request's `Origin` names another host than was requested: if a proxy replaced \
-             `Host`, make it pass that on, or use `SameOrigin::with_forwarded`",
+            "the request's `Origin` does not match its `Host`: make the proxy forward `Host`, \
+             or use `SameOrigin::with_forwarded`",
         ),
     };
 
@@ -114,18 +137,18 @@ pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason)
 
 /// Logs, once per process, that two applications may sign out each other's users. Browsers send the
 /// cookies of a host to all its ports (RFC 6265, 8.5). One unknown cookie is usually from before a
-/// restart, so a second one is waited for.
-pub(crate) fn of_shared_cookie(cookie: &SessionCookie) {
+/// restart, so a second one is waited for. In production, most have expired, so it is no warning.
+pub(crate) fn of_shared_cookie(cookie: &SessionCookie, is_local: bool) {
     static REPLACED: AtomicU32 = AtomicU32::new(0);
-    // `fetch_add` returns the earlier count, so this is the second cookie.
-    if REPLACED.fetch_add(1, Ordering::Relaxed) == 1 {
-        tracing::warn!(
-            cookie = cookie.name(),
-            "cookies that this application did not issue, or that have expired, keep coming and \
-             are replaced: if another application runs on this host at another port, signing in \
-             to one signs out of the other. Give each a cookie of its own with \
-             `CookieOptions::with_name`"
-        );
+    const MESSAGE: &str = "browsers are sending unknown session cookies, which is normal if they \
+        have expired. But if another application uses this cookie name on another port or path of \
+        this host, signing in to one signs users out of the other";
+
+    // `fetch_add` returns the earlier count, so 1 is the second cookie.
+    match REPLACED.fetch_add(1, Ordering::Relaxed) {
+        1 if is_local => tracing::warn!(cookie = cookie.name(), "{MESSAGE}: {SEPARATE_COOKIES}"),
+        1 => tracing::info!(cookie = cookie.name(), "{MESSAGE}: {SEPARATE_COOKIES}"),
+        _ => {}
     }
 }
 
@@ -135,8 +158,8 @@ pub(crate) fn of_implied_csrf_check() {
     ONCE.call_once(|| {
         tracing::warn!(
             "`SameSite=None` has turned on the CSRF check, which refused a request. If that was \
-             one of yours, name its origin with `SameOrigin::with_origins`; only if the \
-             application has a check of its own, set `with_check_on_all_routes(false)`"
+             one of yours, list its origin with `SameOrigin::with_origins`. Set \
+             `with_check_on_all_routes(false)` only if the application has its own CSRF check"
         );
     });
 }
@@ -146,8 +169,8 @@ pub(crate) fn of_overruled_csrf() {
     ONCE.call_once(|| {
         tracing::warn!(
             "some CSRF settings of an inner session layer have no effect: it can only turn the \
-             check on for its routes. Give the `SameOrigin` to the outermost layer, and open a \
-             route there with `SameOrigin::with_exemption`"
+             check on for its routes. Pass the `SameOrigin` to the outermost layer, and exempt \
+             routes there with `SameOrigin::with_exemption`"
         );
     });
 }
@@ -157,7 +180,7 @@ pub(crate) fn of_inner_cors() {
     ONCE.call_once(|| {
         tracing::warn!(
             "CORS headers are set inside the session middleware, so scripts on other origins \
-             cannot read its refusals. Put CORS around it: by a later `Router::layer` in axum, or \
+             cannot read its errors. Put CORS outside it: with a later `Router::layer` in axum, or \
              a later `wrap` in actix-web"
         );
     });
@@ -183,10 +206,31 @@ pub(crate) fn of_development_site(site: &Site) {
     });
 }
 
+/// Says what `SITE_ALLOW_HTTP` gives up, even if the program has no log, or none yet.
+pub(crate) fn of_allowed_http(site: &Site) {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        let message = format!(
+            "SITE_ALLOW_HTTP is on, so {} is served without TLS, and its session cookie is not \
+             `Secure`: anybody on the network can read passwords and steal sessions",
+            site.origin()
+        );
+
+        if tracing::enabled!(Level::WARN) {
+            tracing::warn!("{message}");
+        } else {
+            eprintln!("{message}");
+        }
+    });
+}
+
 pub(crate) fn of_deployed_development_site(site: &Site) {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        tracing::error!(site = site.origin(), "requests get 500: {DEVELOPMENT_SITE}");
+        tracing::error!(
+            site = site.origin(),
+            "requests fail with 500: {DEVELOPMENT_SITE}"
+        );
     });
 }
 
@@ -195,8 +239,8 @@ pub(crate) fn of_insecure_cookie() {
     ONCE.call_once(|| {
         tracing::warn!(
             "the site is served over HTTPS, but its session cookie is not `Secure`, so browsers \
-             also send it unencrypted: make the layer with `for_site` and the https:// address, \
-             without `for_plain_http` or `with_secure(false)`"
+             also send it unencrypted. Set SITE_URL to the https:// address (in code: use \
+             `for_site`, without `for_plain_http` or `with_secure(false)`)"
         );
     });
 }
@@ -205,9 +249,10 @@ pub(crate) fn of_another_cookie_key() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "a cookie was refused because it does not fit this server's cookie key. If users are \
-             being signed out, give all servers the same key (`token_format`), and change it in \
-             three steps: `OLD,NEW`, `NEW,OLD` and, once all older sessions have ended, `NEW`. \
+            "a cookie was refused because it does not fit this server's cookie key. If two \
+             applications share this host, {SEPARATE_COOKIES}. If one application's users are \
+             being signed out, give all its servers the same key (`token_format`), and rotate it \
+             in three steps: `OLD,NEW`, `NEW,OLD` and, once all older sessions have ended, `NEW`. \
              OLD is `plain` if there was no key"
         );
     });
@@ -217,8 +262,8 @@ pub(crate) fn of_unknown_proxy() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "requests come through a proxy, so the log lacks the clients' addresses: tell the \
-             session layer the number of proxies with `with_proxies`"
+            "requests come through a proxy, so the log does not show client IP addresses: set the \
+             number of trusted proxies with `with_proxies`"
         );
     });
 }
@@ -245,8 +290,8 @@ pub(crate) fn of_replaced_host(host: &str) {
     ONCE.call_once(|| {
         tracing::warn!(
             host,
-            "a front end was sent to sign in at an internal host, probably because a proxy \
-             replaced `Host`: make the layer with `for_site`, or let the proxy pass `Host` on"
+            "a front end was given a sign-in URL with an internal host, probably because a proxy \
+             replaced `Host`: create the layer with `for_site`, or make the proxy forward `Host`"
         );
     });
 }

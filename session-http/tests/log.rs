@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, request};
 use session_core::{SessionHandle, Sessions, SignIn, TokenFormat};
-use session_http::{CookieOptions, RequestHead, SameOrigin, Site, Transport};
+use session_http::{CookieOptions, Problem, RequestHead, SameOrigin, Site, Transport};
 use store_memory::MemoryStore;
 use test_support::log::{Level, Log};
 
@@ -364,6 +364,50 @@ async fn a_front_end_that_is_not_listed_is_named() {
 }
 
 #[tokio::test]
+async fn a_site_with_the_wrong_port_is_shown_beside_the_origin() {
+    let site = Site::allowing_http("http://nas.local:3000").unwrap();
+    let headers = [("origin", "http://nas.local:8080"), ("host", "nas.local")];
+
+    let log = log_of_sign_in(&Transport::for_site(&site), &headers).await;
+    for part in [
+        "SITE_URL",
+        "public port",
+        "http://nas.local:8080 with the host nas.local and the site http://nas.local:3000",
+    ] {
+        assert!(log.contains(part), "{part}: {log}");
+    }
+}
+
+#[tokio::test]
+async fn inserts_into_a_full_session_get_one_line_a_minute() {
+    let clock = session_core::ManualClock::default();
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    let sessions = Sessions::builder(store).clock(clock.clone()).build();
+    let transport = Transport::new();
+
+    let form = || Request::post("https://example.com/").header(OWN_PAGE.0, OWN_PAGE.1);
+    let cookie = play(&sessions, &transport, form(), sign_in).await;
+    let insert = async |number: usize| {
+        let request = form().header("cookie", &cookie).body(()).unwrap();
+        let (exchange, session) = transport.read(&sessions, (&request).into());
+        session.insert(&format!("n{number}"), &1).await.unwrap();
+        let commit = exchange.commit(&session, StatusCode::OK).await;
+        exchange.problem(&commit)
+    };
+
+    Log::capture();
+    for number in 0..1024 + 500 {
+        let problem = insert(number).await;
+        assert!(number < 1024 || problem == Some(Problem::TOO_LARGE));
+    }
+    Log::assert_one_line("does not fit into its session");
+
+    clock.advance(std::time::Duration::from_secs(60));
+    assert_eq!(insert(2000).await, Some(Problem::TOO_LARGE));
+    Log::assert_one_line("does not fit into its session");
+}
+
+#[tokio::test]
 async fn a_redirect_to_the_name_of_an_upstream_is_named() {
     let csrf = SameOrigin::new()
         .with_origins(["https://app.example.com"])
@@ -407,6 +451,7 @@ async fn a_weak_cookie_key_and_that_of_another_server_are_named() {
         let visit = play(server, &transport, page().header("cookie", cookie), write);
         let log = logged(async { drop(visit.await) }).await;
         assert_eq!(log.contains("cookie key"), is_told, "{log}");
+        assert_eq!(log.contains("its own cookie name"), is_told, "{log}");
     }
 }
 

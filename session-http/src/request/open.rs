@@ -5,6 +5,7 @@
 //! origin.
 
 use std::iter;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::Method;
@@ -32,6 +33,8 @@ pub(crate) enum Carrier {
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) head: Head,
+    /// The address of the connection.
+    pub(crate) peer: Option<IpAddr>,
     pub(crate) carrier: Carrier,
     pub(crate) verdict: OriginVerdict,
     /// The credential in the access token, if that is the carrier.
@@ -52,7 +55,7 @@ impl Transport {
         head: RequestHead<'h>,
         more: impl Iterator<Item = (&'h str, &'h [u8])>,
     ) -> (Exchange<'_>, SessionHandle) {
-        let exchange = self.exchange(head, more);
+        let exchange = self.exchange(&sessions, head, more);
         let transport = Arc::clone(self);
         let request = Arc::clone(&exchange.request);
         let session = sessions.open_lazily(move |sessions| transport.parse(sessions, &request));
@@ -66,7 +69,7 @@ impl Transport {
         sessions: &Sessions,
         head: RequestHead<'_>,
     ) -> (Exchange<'_>, SessionHandle) {
-        let exchange = self.exchange(head, iter::empty());
+        let exchange = self.exchange(sessions, head, iter::empty());
         let (client, presented) = self.parse(sessions, &exchange.request);
         let read = move |_: &Sessions| (client.clone(), presented.clone());
         (exchange, sessions.clone().open_lazily(read))
@@ -76,6 +79,7 @@ impl Transport {
     /// access token, the carrier, and the verdict on the origin.
     fn exchange<'h>(
         &self,
+        sessions: &Sessions,
         head: RequestHead<'h>,
         more: impl Iterator<Item = (&'h str, &'h [u8])>,
     ) -> Exchange<'_> {
@@ -106,16 +110,21 @@ impl Transport {
 
         let request = Arc::new(Request {
             head,
+            peer: sessions.client().address,
             carrier,
             verdict,
             by_token,
         });
-        Exchange {
+        let exchange = Exchange {
             transport: self,
             request,
             verdict,
             credential,
-        }
+        };
+
+        // On arrival: by its commit, a slow request may have been overtaken by a sign-in.
+        exchange.check_for_cookie(sessions);
+        exchange
     }
 
     /// Returns the client of a request, and what it presents.

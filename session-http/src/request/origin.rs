@@ -256,13 +256,17 @@ impl SameOrigin {
             || (self.browsers_only && !other.browsers_only)
     }
 
-    /// Returns the two values that differ if `Origin` is not the application's own, for the log.
+    /// Returns the values that differ if `Origin` is not the application's own, for the log.
     pub(crate) fn compared(&self, head: &Head) -> String {
         let origin = head.text(Name::Origin).unwrap_or_default();
         let host = self.host(head).unwrap_or_default();
         // The client chooses both values, so limit what it can write to the log.
         let short = |text: &str| text.chars().take(100).collect::<String>();
-        format!("{} with the host {}", short(origin), short(host))
+        let compared = format!("{} with the host {}", short(origin), short(host));
+        match &self.site {
+            Some(site) => format!("{compared} and the site {}", site.origin()),
+            None => compared,
+        }
     }
 
     /// Checks a request's origin by its headers.

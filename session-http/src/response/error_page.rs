@@ -18,6 +18,16 @@ pub struct ErrorPage<'a> {
     home: &'a str,
     /// `true` if the response removes the cookie, so that a reload cannot repeat the sign-out.
     is_signed_out: bool,
+    wrong_address: Option<WrongAddress<'a>>,
+}
+
+/// The reason why the site does not work at the address that the browser has opened.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WrongAddress<'a> {
+    /// The site is at an `https://` address, and was opened over plain HTTP.
+    PlainHttp { site_url: &'a str },
+    /// The site still has its development address, and was opened at another.
+    Development,
 }
 
 /// The look of the page: the system's own font and colours, light or dark.
@@ -27,6 +37,29 @@ h1{margin:0 0 .75rem;font-size:1.75rem;line-height:1.2;text-wrap:balance}p{margi
 a{display:inline-block;padding:.6rem 1.2rem;border-radius:.5rem;background:LinkText;color:Canvas;font-weight:600;text-decoration:none}\
 a:focus-visible{outline:3px solid LinkText;outline-offset:3px}\
 aside{padding:1rem 0;border-top:1px solid GrayText;font-size:.9rem;overflow-wrap:anywhere}";
+
+impl<'a> ErrorPage<'a> {
+    /// Creates the page for a problem. `home` is the path of the start page.
+    pub(crate) const fn new(problem: Problem, home: &'a str) -> Self {
+        Self {
+            problem,
+            sign_in: None,
+            home,
+            is_signed_out: false,
+            wrong_address: None,
+        }
+    }
+
+    pub(crate) const fn with_sign_in(mut self, address: &'a str) -> Self {
+        self.sign_in = Some(address);
+        self
+    }
+
+    pub(crate) const fn with_wrong_address(mut self, reason: Option<WrongAddress<'a>>) -> Self {
+        self.wrong_address = reason;
+        self
+    }
+}
 
 impl ErrorPage<'_> {
     /// The problem. Its [`title`](Problem::title) is for API clients.
@@ -53,8 +86,32 @@ impl ErrorPage<'_> {
         self.sign_in
     }
 
+    /// The site's `https://` address, if the user has opened the site over plain HTTP and has to
+    /// go there. A relative link would lead back to the same error.
+    #[must_use]
+    pub const fn site_url(&self) -> Option<&str> {
+        match self.wrong_address {
+            Some(WrongAddress::PlainHttp { site_url }) => Some(site_url),
+            Some(WrongAddress::Development) | None => None,
+        }
+    }
+
     /// Returns the title and the text.
     fn words(&self) -> (&'static str, &'static str) {
+        match self.wrong_address {
+            Some(WrongAddress::PlainHttp { .. }) => (
+                "This site requires HTTPS",
+                "Nothing was changed, because this connection is not secure. Open the site at its https:// address, and try again there.",
+            ),
+            Some(WrongAddress::Development) => (
+                "This site is not set up for this address",
+                "If you run this server, its log says what to change.",
+            ),
+            None => self.words_for_problem(),
+        }
+    }
+
+    fn words_for_problem(&self) -> (&'static str, &'static str) {
         match self.problem.name() {
             "not-signed-in" => (
                 "Please sign in",
@@ -66,20 +123,20 @@ impl ErrorPage<'_> {
             ),
             "sign-in-expired" => (
                 "That took too long",
-                "Your sign-in has expired. Please begin again.",
+                "Your sign-in has expired. Please start again.",
             ),
             "already-signed-in" => ("You are signed in", "There is nothing more to enter."),
             "too-many-attempts" => (
                 "Too many attempts",
-                "The code was wrong too often. Please sign in again.",
+                "You have entered too many incorrect codes. Please sign in again.",
             ),
             "forbidden" => (
                 "You cannot open this page",
-                "Your account does not have the permission for it.",
+                "Your account does not have the required permission.",
             ),
             "unknown-user" => (
                 "This account is not available",
-                "It is banned or deleted, so nothing was changed. You can continue as yourself.",
+                "It has been banned or deleted, so nothing was changed. You can continue as yourself.",
             ),
             "sign-in-again" => (
                 "Please sign in again",
@@ -139,7 +196,7 @@ impl ErrorPage<'_> {
             ),
             _ => (
                 "Something went wrong",
-                "The fault is ours, not yours. Please try again later.",
+                "There was an error on our side. Please try again later.",
             ),
         }
     }
@@ -149,17 +206,16 @@ impl ErrorPage<'_> {
     #[must_use]
     pub fn to_html(&self) -> String {
         let (title, text) = self.words();
-        let (address, label) = match self.sign_in {
-            Some(address) => (address, "Sign in"),
-            None => (self.home, "Go to the start page"),
-        };
+        let link = self
+            .link()
+            .map(|(address, label)| format!("<p><a href=\"{}\">{label}</a></p>", escaped(address)));
 
         let mut html = format!(
             "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>{title}</title>\
              <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
              <meta name=\"color-scheme\" content=\"light dark\"><style>{STYLE}</style></head>\n\
-             <body><main><h1>{title}</h1><p>{text}</p><p><a href=\"{}\">{label}</a></p>",
-            escaped(address)
+             <body><main><h1>{title}</h1><p>{text}</p>{}",
+            link.unwrap_or_default()
         );
 
         if let Some(hint) = self.problem.hint() {
@@ -175,6 +231,18 @@ impl ErrorPage<'_> {
         html.push_str("</main></body></html>\n");
         html
     }
+
+    /// Returns the address and the label of the page's link, if any address is known to work.
+    fn link(&self) -> Option<(&str, &'static str)> {
+        match (self.wrong_address, self.sign_in) {
+            (Some(WrongAddress::PlainHttp { site_url }), _) => {
+                Some((site_url, "Go to the secure site"))
+            }
+            (Some(WrongAddress::Development), _) => None,
+            (None, Some(address)) => Some((address, "Sign in")),
+            (None, None) => Some((self.home, "Go to the start page")),
+        }
+    }
 }
 
 /// Escapes a text for HTML.
@@ -186,21 +254,10 @@ fn escaped(text: &str) -> String {
 }
 
 impl Transport {
-    /// Returns the page for a problem, unless the application wants the document to stay.
+    /// Returns the HTML of a page, unless the application wants the problem document to stay.
     /// `headers` are those of the response.
-    pub(crate) fn error_page(
-        &self,
-        problem: Problem,
-        home: &str,
-        sign_in: Option<&str>,
-        headers: &HeaderMap,
-    ) -> Option<String> {
-        let page = ErrorPage {
-            problem,
-            sign_in,
-            home,
-            is_signed_out: self.cookie.is_removed_by(headers),
-        };
+    pub(crate) fn render(&self, mut page: ErrorPage<'_>, headers: &HeaderMap) -> Option<String> {
+        page.is_signed_out = self.cookie.is_removed_by(headers);
         match &self.error_page {
             Some(own) => own.0(&page),
             None => Some(page.to_html()),

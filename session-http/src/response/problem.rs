@@ -229,6 +229,10 @@ impl Problem {
         self.kind == Self::SIGN_IN_AGAIN.kind
     }
 
+    pub(crate) fn is_cross_origin(&self) -> bool {
+        self.kind == Self::CROSS_ORIGIN.kind
+    }
+
     /// Returns the factor that the user has to give. The document has it as `factor`.
     #[must_use]
     pub const fn factor(&self) -> Option<&'static str> {

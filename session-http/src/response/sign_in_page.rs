@@ -14,7 +14,7 @@ use crate::cookie::Marker;
 use crate::request::head::{Head, Name, RequestHead};
 use crate::request::origin::{SameOrigin, is_internal_host};
 use crate::request::sender::Sender;
-use crate::response::error_page;
+use crate::response::error_page::{self, ErrorPage};
 use crate::response::problem::Problem;
 use crate::syntax::{is_made_of, split_url};
 use crate::transport::Transport;
@@ -336,15 +336,12 @@ impl WayToSignIn {
     /// Returns the page that asks the user to sign in again.
     fn page(&self, problem: Problem, mut response: Response<String>) -> Response<String> {
         let problem = problem.with_detail(
-            "the sign-in page has just sent this user back without a new sign-in. Let it show \
-             its form if it is requested with `again=true`, even to users who are signed in",
+            "the sign-in page redirected this user back without a new sign-in. With `again=true` \
+             in its query, it must show its form even to users who are signed in",
         );
 
-        let address = Some(&*self.address);
-        let page = self
-            .transport
-            .error_page(problem, &self.home, address, response.headers());
-        if let Some(html) = page {
+        let page = ErrorPage::new(problem, &self.home).with_sign_in(&self.address);
+        if let Some(html) = self.transport.render(page, response.headers()) {
             error_page::describe(response.headers_mut());
             *response.body_mut() = html;
         }

@@ -93,6 +93,13 @@ fn other_texts_are_refused() {
     }
 }
 
+#[test]
+fn an_international_domain_name_is_told_to_use_punycode() {
+    let refusal = Site::new("https://bücher.example").unwrap_err();
+    assert!(refusal.to_string().contains("punycode"), "{refusal}");
+    assert!(Site::new("https://xn--bcher-kva.example").is_ok());
+}
+
 /// SECURITY 128
 #[test]
 fn plain_http_is_for_this_machine_unless_it_is_allowed() {

@@ -2,11 +2,12 @@
 
 use http::{StatusCode, request};
 use hyper::body::Incoming;
+use session_http::{Site, Transport};
 use test_intercept::{Fault, Verb};
 
 use crate::client::{assert_problem, cookie, detail, get, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::{Given, as_alice, insert_1, sign_out};
+use crate::world::{Given, World, as_alice, insert_1, never_reached, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -16,6 +17,10 @@ pub(super) fn cases() -> Vec<Case> {
         the_application_brings_its_own_page,
         a_missing_middleware_gets_a_hint,
         a_sign_in_from_another_machine_over_plain_http_gets_a_hint,
+        an_https_site_that_is_opened_over_plain_http_links_to_its_address,
+        a_form_of_another_site_is_not_told_to_use_https,
+        a_development_site_says_that_it_is_not_set_up_for_another_address,
+        a_site_with_the_wrong_port_is_told_to_correct_its_address,
     ]
 }
 
@@ -125,4 +130,83 @@ async fn a_sign_in_from_another_machine_over_plain_http_gets_a_hint(given: Given
     for fine in ["http://localhost:3000", "https://my-laptop:3000"] {
         assert_eq!(enter(fine).await.status(), 200, "{fine}");
     }
+}
+
+async fn at(given: &Given, site: Site) -> World {
+    given.with(|_, _| Transport::for_site(&site)).await
+}
+
+/// A form as browsers send it over plain HTTP, without fetch metadata.
+fn plain_form(origin: &str, host: &str) -> request::Builder {
+    http::Request::post("/")
+        .header("accept", "text/html")
+        .header("origin", origin)
+        .header("host", host)
+}
+
+async fn an_https_site_that_is_opened_over_plain_http_links_to_its_address(given: Given) {
+    let world = at(&given, Site::new("https://example.com/shop").unwrap()).await;
+
+    for (origin, host) in [
+        ("http://nas.local:3000", "nas.local:3000"),
+        // A proxy has replaced `Host`.
+        ("http://nas.local:3000", "127.0.0.1:8080"),
+        // The page has `Referrer-Policy: no-referrer`.
+        ("null", "nas.local:3000"),
+    ] {
+        let response = world.play(plain_form(origin, host), never_reached).await;
+        let shown = page(response, 403).await;
+        assert!(shown.contains("This site requires HTTPS"), "{shown}");
+        assert!(
+            shown.contains(r#"href="https://example.com/shop""#),
+            "{shown}"
+        );
+    }
+}
+
+async fn a_form_of_another_site_is_not_told_to_use_https(given: Given) {
+    let world = at(&given, Site::new("https://example.com").unwrap()).await;
+    let form = |origin| plain_form(origin, "example.com");
+
+    for request in [
+        form("http://other.example").header("sec-fetch-site", "cross-site"),
+        form("http://other.example").header("x-forwarded-proto", "https"),
+        form("https://other.example"),
+    ] {
+        let shown = page(world.play(request, never_reached).await, 403).await;
+        assert!(shown.contains("did not come from our pages"), "{shown}");
+        assert!(shown.contains(r#"href="/""#), "{shown}");
+    }
+}
+
+async fn a_development_site_says_that_it_is_not_set_up_for_another_address(given: Given) {
+    let world = at(&given, Site::new("http://localhost:8080").unwrap()).await;
+    let visit = |host| by_browser(get("/failing")).header("host", host);
+
+    let shown = page(world.request(visit("192.168.1.7:8080")).await, 500).await;
+    assert!(shown.contains("not set up for this address"), "{shown}");
+    assert!(
+        !shown.contains("try again") && !shown.contains("<a "),
+        "{shown}"
+    );
+
+    let shown = page(world.request(visit("localhost:8080")).await, 500).await;
+    assert!(shown.contains("Something went wrong"), "{shown}");
+}
+
+async fn a_site_with_the_wrong_port_is_told_to_correct_its_address(given: Given) {
+    let world = at(
+        &given,
+        Site::allowing_http("http://nas.local:3000").unwrap(),
+    )
+    .await;
+
+    // nginx's `$host` has no port.
+    let form = plain_form("http://nas.local:8080", "nas.local");
+    let shown = page(world.play(form, never_reached).await, 403).await;
+    assert!(
+        shown.contains("SITE_URL") && shown.contains("public port"),
+        "{shown}"
+    );
+    assert!(shown.contains(r#"href="/""#), "{shown}");
 }
