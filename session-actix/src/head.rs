@@ -94,10 +94,10 @@ pub(crate) fn actix_status(status: StatusCode) -> actix_web::http::StatusCode {
 
 /// Returns the problem of a route without a session, and logs it.
 pub(crate) fn without_middleware() -> Problem {
-    const REASON: &str = "there is no `SessionMiddleware` around the code that asks for it. Add \
+    const REASON: &str = "the code that uses it is not inside a `SessionMiddleware`. Add \
         `.wrap(SessionMiddleware::for_site(…))` to the `App` or the scope, after the `.wrap` of \
         every middleware and error handler that uses the session: the last one is the outermost";
-    tracing::error!("a request needs its session, but {REASON}");
+    tracing::error!("the session is not available: {REASON}");
     Problem::INTERNAL.with_detail(REASON)
 }
 

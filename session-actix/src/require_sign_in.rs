@@ -111,7 +111,7 @@ fn outside_middleware() -> Problem {
     const REASON: &str = "`require_sign_in` is not inside a `SessionMiddleware`. Call \
         `.wrap(require_sign_in(…))` first and wrap the `SessionMiddleware` after it: the last one \
         is the outermost";
-    tracing::error!("a request needs its session, but {REASON}");
+    tracing::error!("the session is not available: {REASON}");
     Problem::INTERNAL.with_detail(REASON)
 }
 

@@ -103,7 +103,10 @@ impl FromRequest for Tokens {
         ready(match tokens.or_else(|| shared(request)) {
             Some(tokens) => Ok(Self(tokens)),
             None => {
-                tracing::error!("a handler takes tokens, but no `SessionMiddleware` has any");
+                tracing::error!(
+                    "a handler extracts `Tokens`, but none are configured: call \
+                     `SessionMiddleware::with_tokens`"
+                );
                 Err(Problem::INTERNAL.into())
             }
         })

@@ -53,7 +53,7 @@ pub(crate) fn read(tokens: &Tokens, head: &Head) -> Option<(Credential, Option<P
     match tokens.read(text) {
         Ok((token, presented)) => Some((Ok(token), Some(presented))),
         Err(reason) => {
-            tracing::debug!(%reason, "an access token is refused");
+            tracing::debug!(%reason, "an access token was refused");
             let is_ours = !reason.is_foreign() || tokens.claims_to_be_ours(text);
             let presented = is_ours.then(|| Presented::nothing().without_answer(true));
             Some((Err(reason), presented))
@@ -93,7 +93,7 @@ pub fn stateless(
     let values = headers.get_all(AUTHORIZATION).into_iter();
     let text = text(values.map(HeaderValue::as_bytes)).ok_or(Problem::TOKEN_MISSING)?;
     let Some(verifier) = verifier else {
-        tracing::error!("a handler takes an access token, but there is no `Verifier` to check it");
+        tracing::error!("a handler requires an access token, but no `Verifier` is configured");
         return Err(Problem::INTERNAL);
     };
 

@@ -302,7 +302,7 @@ fn warn_of_same_cookie(cookie: &SessionCookie) {
         tracing::warn!(
             cookie = cookie.name(),
             "two session layers, one inside the other, have different sessions but the same \
-             cookie, so signing in to one signs out of the other: name one of them with \
+             cookie, so signing in to one signs users out of the other: rename one cookie with \
              `CookieOptions::with_name`"
         );
     });

@@ -124,7 +124,7 @@ fn outside_layer() -> Problem {
     const REASON: &str = "`require_sign_in` is not inside a `SessionLayer`. On a `Router`, add \
         `require_sign_in` first and the `SessionLayer` after it: the last layer is the outermost. \
         In a `ServiceBuilder`, the `SessionLayer` comes first";
-    tracing::error!("a request needs its session, but {REASON}");
+    tracing::error!("the session is not available: {REASON}");
     Problem::INTERNAL.with_detail(REASON)
 }
 

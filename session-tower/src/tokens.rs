@@ -98,7 +98,10 @@ impl<S: Send + Sync> FromRequestParts<S> for Tokens {
         match parts.extensions.get::<session_token::Tokens>() {
             Some(tokens) => Ok(Self(tokens.clone())),
             None => {
-                tracing::error!("a handler takes tokens, but no `SessionLayer` around it has any");
+                tracing::error!(
+                    "a handler extracts `Tokens`, but none are configured: call \
+                     `SessionLayer::with_tokens`"
+                );
                 Err(Problem::INTERNAL.into())
             }
         }

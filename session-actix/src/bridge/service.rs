@@ -104,7 +104,7 @@ fn warn_if_nested(request: &ServiceRequest) {
         ONCE.call_once(|| {
             tracing::warn!(
                 "a `Bridge` is inside another. Each stores the other's entries, and so can sign a \
-                 user back in after \"sign out everywhere\": wrap separate scopes in them"
+                 user back in after \"sign out everywhere\": use them on separate scopes"
             );
         });
     }
@@ -127,7 +127,10 @@ impl Peers {
             for (name, text) in &*mirror.snapshot() {
                 // An entry that is left out would be removed after the handler.
                 if !serde_json::from_str(text).is_ok_and(|value| peer.fill(name, value)) {
-                    tracing::error!(entry = name, "actix-session cannot hold a session's entry");
+                    tracing::error!(
+                        entry = name,
+                        "a session entry cannot be passed to actix-session"
+                    );
                     return Err(Problem::INTERNAL.into());
                 }
             }
@@ -146,8 +149,8 @@ impl Peers {
 
         if has_edits {
             tracing::warn!(
-                "the edits of a request were dropped after its server error: to store them, set \
-                 `Bridge::with_edits_after_server_error`"
+                "session changes were discarded, because the response is a 5xx: to store them, \
+                 set `Bridge::with_edits_after_server_error`"
             );
         }
     }

@@ -45,7 +45,7 @@ pub enum InvalidCookie {
     #[error("{0:?} is not a valid label: use 1 to 32 letters, digits, `-` and `_`")]
     Label(String),
     /// A former form of the cookie is the same as its present form.
-    #[error("a former form of the cookie is the same as its present form")]
+    #[error("a `PreviousCookie` has the same name, path and domain as the current cookie")]
     FormerIsPresent,
 }
 

@@ -95,7 +95,9 @@ impl Rejection {
         {
             match error {
                 // The decoder's error can quote the value of the entry.
-                SessionError::Decode { .. } => tracing::error!(%error, "a session failed"),
+                SessionError::Decode { .. } => {
+                    tracing::error!(%error, "a session operation failed");
+                }
                 // These were logged where they happened.
                 SessionError::Store(error) if error.kind().is_outage() => {}
                 // The detail goes only into the body. The problem in the extensions must stay equal
@@ -105,7 +107,7 @@ impl Rejection {
                     let document = self.problem.with_detail(detail).to_json();
                     return self.problem.response().map(|_| document);
                 }
-                _ => tracing::error!(error = error as &dyn Error, "a session failed"),
+                _ => tracing::error!(error = error as &dyn Error, "a session operation failed"),
             }
         }
         self.problem.response()
@@ -144,7 +146,7 @@ impl From<TokenError> for Rejection {
             TokenError::ByAccessToken => Problem::TOKEN_INVALID.into(),
             error => {
                 let error = &error as &dyn Error;
-                tracing::error!(error, "a token was not issued");
+                tracing::error!(error, "a token could not be issued");
                 Problem::INTERNAL.into()
             }
         }

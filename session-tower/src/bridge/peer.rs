@@ -260,7 +260,7 @@ macro_rules! version {
                     if self.is_deleted.load(Relaxed) {
                         tracing::warn!(
                             "a write was dropped, because its session has ended: call `flush` \
-                             instead of `delete` to begin another"
+                             instead of `delete` to start a new one"
                         );
                         return Ok(());
                     }

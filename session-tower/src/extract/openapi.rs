@@ -16,7 +16,10 @@ type Responses = Vec<(Option<u16>, Response)>;
 
 const NOT_SIGNED_IN: (u16, &str) = (401, "Nobody is signed in, or the sign-in is too old.");
 const IMPERSONATED: (u16, &str) = (403, "An impersonator may not do this.");
-const UNAVAILABLE: (u16, &str) = (503, "The sessions or the users are unavailable: retry.");
+const UNAVAILABLE: (u16, &str) = (
+    503,
+    "The session store or user database is unavailable. Retry.",
+);
 
 fn response(description: &str, content_type: &str) -> Response {
     let mut response = Response::default();

@@ -50,7 +50,7 @@ impl TestClient {
     /// If the session does not take it.
     pub async fn with<T: Serialize>(self, key: impl Named<T>, value: &T) -> Self {
         let name = key.name().to_owned();
-        let value = JsonText::encode(value).expect("a value with a JSON form");
+        let value = JsonText::encode(value).expect("the value should serialize to JSON");
         let setup = Setup::new(move |session| {
             let name = name.clone();
             let value = value.clone();
@@ -87,7 +87,7 @@ impl TestClient {
 
     /// Sends JSON, as a script of the application does.
     pub async fn json<T: Serialize>(&self, method: Method, path: &str, value: &T) -> Reply {
-        let value = serde_json::to_vec(value).expect("a value with a JSON form");
+        let value = serde_json::to_vec(value).expect("the value should serialize to JSON");
         let mut request = self.made_by_page(method, path, value.into());
         let kind = HeaderValue::from_static("application/json");
         request.headers_mut().insert(CONTENT_TYPE, kind);
@@ -108,7 +108,7 @@ impl TestClient {
 
         let body = axum::body::to_bytes(body, MAX_BODY)
             .await
-            .expect("a body that ends");
+            .expect("the response body should be readable");
         Reply {
             status: head.status,
             headers: head.headers,

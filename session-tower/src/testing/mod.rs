@@ -74,7 +74,7 @@ impl Setup {
     pub(crate) async fn run<B: Default>(&self, session: &SessionHandle) -> Response<B> {
         self.0(session.clone())
             .await
-            .expect("a store that works, and a user whom `Users::load` finds");
+            .expect("the store should work, and `Users::load` should find the user");
 
         let mut response = Response::default();
         *response.status_mut() = StatusCode::NO_CONTENT;
@@ -132,7 +132,7 @@ impl TestApp {
             .sessions
             .begin_sign_in(subject.to_string())
             .await
-            .expect("a valid subject, and a store that works");
+            .expect("the subject should be valid, and the store should work");
         let sign_in = settings(SignIn::new(ticket)).from_any_origin();
 
         let client = self.client();
