@@ -33,11 +33,15 @@ async fn a_store_that_keeps_replying_late_is_overloaded() {
     sleep(5 * SECOND).await;
     let health = sessions.health().await;
     assert!(health.is_ready);
-    assert!(health.to_string().contains("is overloaded"), "{health}");
+    let causes = "overloaded, or this application's CPUs are saturated";
+    assert!(
+        health.to_string().contains(&format!("is {causes}")),
+        "{health}"
+    );
 
     store.fail(Verb::Revoke, Fault::Refused);
     let error = format!("{:?}", sessions.sign_out_user("alice").await);
-    assert!(error.contains("store: overloaded"), "{error}");
+    assert!(error.contains(&format!("store: {causes}")), "{error}");
 
     store.set_round_trip(Duration::ZERO);
     sleep(5 * SECOND).await;

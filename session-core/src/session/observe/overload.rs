@@ -16,7 +16,9 @@ const MIN_TIME: Duration = Duration::from_secs(1);
 /// The time without a slow reply after which an overload is over.
 const MAX_GAP: Duration = Duration::from_secs(3);
 
-const PROBLEM: &str = "the session store is overloaded: many calls take over half a second";
+/// Calls are timed in this process, so they also look slow if their tasks wait for a CPU.
+const PROBLEM: &str = "the session store is overloaded, or this application's CPUs are saturated: \
+    many calls take over half a second";
 
 /// Tracks the slow replies of a store.
 #[derive(Debug, Default)]

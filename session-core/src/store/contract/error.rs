@@ -239,7 +239,9 @@ impl fmt::Display for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let problem = match self.kind {
             ErrorKind::Unavailable if self.is_contention => "the session is busy",
-            ErrorKind::Unavailable if self.is_overload => "overloaded",
+            ErrorKind::Unavailable if self.is_overload => {
+                "overloaded, or this application's CPUs are saturated"
+            }
             ErrorKind::Unavailable => "out of reach",
             ErrorKind::Uncertain => "a node or shard that may hold the session is not responding",
             ErrorKind::Corrupt => "stored data cannot be read",
