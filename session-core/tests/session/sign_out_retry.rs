@@ -184,6 +184,24 @@ async fn a_retry_waits_for_the_part_of_the_store_that_has_the_session() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_sign_out_from_an_expired_tab_is_one_event_however_often_it_is_retried() {
+    let world = world();
+    let mut tab = world.signed_in("alice").await;
+    world.sign_out(&mut tab.clone()).await;
+    world.events();
+
+    world.store.fail_all(&[Verb::Load], Fault::Uncertain);
+    world.sign_out(&mut tab).await;
+    world.store.calls();
+    world.wait(120).await;
+    assert!(world.store.calls().len() > 5);
+
+    world.store.heal();
+    world.wait(PAUSE).await;
+    assert_eq!(world.events(), [EventKind::UncertainToken]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn observers_get_the_entries_of_a_session_that_a_retry_ends() {
     let ended = Arc::new(Mutex::new(Vec::new()));
     let seen = Arc::clone(&ended);

@@ -275,7 +275,11 @@ impl Sessions {
             }
         }
 
-        self.report(refusals.event(), refusals.superseded, None);
+        // Events count requests, and a sign-out may be retried dozens of times.
+        if !presented.is_retry {
+            self.report(refusals.event(), refusals.superseded, None);
+        }
+
         let (verdict, refusal) = refusals.verdict(is_late);
         Ok(Resolution {
             orphaned: refusals.orphaned,
