@@ -14,7 +14,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, ClientConfig, RootCertStore, ServerConfig};
 use session_core::Timestamp;
-use session_core::store::pem::decode;
+use session_core::store::pem::{decode, reissue_advice};
 use session_core::store::redact_pem;
 
 use crate::error::config;
@@ -136,9 +136,20 @@ pub(crate) enum Unusable {
     #[error("the {0} is not valid PEM: check its line breaks and its encoding")]
     Pem(&'static str),
     #[error("the certificates cannot be used")]
-    Tls(#[from] rustls::Error),
+    Tls(#[source] rustls::Error),
+    #[error("the certificates cannot be used: {0}: {1}")]
+    NeedsReissue(rustls::Error, &'static str),
     #[error("the CA certificate cannot be used")]
     Authority(#[from] rustls::server::VerifierBuilderError),
+}
+
+impl From<rustls::Error> for Unusable {
+    fn from(error: rustls::Error) -> Self {
+        match reissue_advice(&error.to_string()) {
+            Some(advice) => Self::NeedsReissue(error, advice),
+            None => Self::Tls(error),
+        }
+    }
 }
 
 /// The configuration of TLS 1.3 with certificates on both sides. There is no session resumption:

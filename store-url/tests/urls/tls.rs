@@ -2,6 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
 
 use session_core::{ErrorKind, StoreError};
 use store_redis::RedisStore;
@@ -106,6 +107,16 @@ impl Files {
         fs::read_to_string(self.path(name)).unwrap()
     }
 
+    /// Runs `openssl` in the folder.
+    fn openssl(&self, arguments: &str) {
+        let output = Command::new("openssl")
+            .args(arguments.split_whitespace())
+            .current_dir(&self.0)
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{arguments}: {output:?}");
+    }
+
     fn url(&self, server: &str, query: &str, authority: &str) -> String {
         let file = |option: &str| match option.split_once('=') {
             Some((name, "CA")) => format!("{name}={}", self.path(authority)),
@@ -189,6 +200,7 @@ async fn with_ca_files(server: &str, query: &str, files: &Files) -> Vec<String> 
     open("empty", Some("PEM")).await;
     open("missing", Some("cannot be read")).await;
     open("wrong", Some("invalid peer certificate")).await;
+    open("wrong", Some("ca-certificates")).await;
     faults
 }
 
@@ -294,6 +306,68 @@ async fn a_version_1_certificate_of_mysql_is_a_configuration_error() {
     assert_eq!(error.kind(), ErrorKind::Config, "{text}");
     assert!(text.contains("invalid peer certificate"), "{text}");
     assert!(text.contains("UnsupportedCertVersion"), "{text}");
+    assert!(text.contains("Reissue it"), "{text}");
+}
+
+/// Returns the first code span of an error's advice, for the host `localhost`.
+fn advised(outcome: Result<(), StoreError>) -> String {
+    let error = outcome.unwrap_err();
+    let text = error_chain(&error);
+    assert_eq!(error.kind(), ErrorKind::Config, "{text}");
+
+    let code = text.split('`').nth(1).expect(&text);
+    code.replace("HOSTNAME", "localhost")
+}
+
+#[tokio::test]
+async fn postgres_is_accepted_once_its_certificate_is_reissued_as_the_error_says() {
+    let files = Files::new();
+    let mut server = PostgresServer::start(&["fsync=off"]);
+    let named = server.url().replace("127.0.0.1", "localhost");
+    let url = files.url(&named, "sslmode=verify-full&sslrootcert=CA", "chain");
+    let mut restart_and_connect = async || {
+        server.kill();
+        server.restart_with_tls(&files.read("chain"), &files.read("key"));
+        by_builder(&url).await
+    };
+
+    fs::write(files.path("chain"), VERSION_1).unwrap();
+    fs::write(files.path("key"), VERSION_1_KEY).unwrap();
+    let extension = advised(restart_and_connect().await);
+    fs::write(files.path("extensions"), extension).unwrap();
+    files.openssl("req -new -key key -subj /CN=localhost -out request");
+    files.openssl("x509 -req -in request -signkey key -out chain -extfile extensions");
+    restart_and_connect().await.unwrap();
+
+    // PostgreSQL's manual makes a self-signed certificate this way.
+    let self_signed = "req -new -x509 -key key -subj /CN=localhost -out chain";
+    files.openssl(self_signed);
+    let options = advised(restart_and_connect().await);
+    files.openssl(&format!("{self_signed} {options}"));
+    restart_and_connect().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_node_and_a_client_of_redis_are_told_to_reissue_their_own_certificates() {
+    let files = Files::new();
+    files.openssl("req -new -x509 -key key -subj /CN=shop -addext subjectAltName=DNS:shop -out ca");
+
+    for (chain, key, advice) in [
+        (VERSION_1, VERSION_1_KEY, "-extfile"),
+        (&*files.read("ca"), &*files.read("key"), "CA:FALSE"),
+    ] {
+        let [chain, key] = [chain, key].map(str::as_bytes);
+        let node = store_cluster::ClusterStore::builder("shop").listen("127.0.0.1:0");
+        let node = node.credentials(store_cluster::Credentials::pem(chain, chain, key));
+        let text = error_chain(&node.start().await.unwrap_err());
+        assert!(text.contains(advice), "{text}");
+    }
+
+    let url = format!("rediss://127.0.0.1:{}", test_servers::free_port());
+    let client =
+        RedisStore::builder(&url).tls_identity(VERSION_1.as_bytes(), VERSION_1_KEY.as_bytes());
+    let text = error_chain(&client.connect().await.unwrap_err());
+    assert!(text.contains("-extfile"), "{text}");
 }
 
 /// The tests above check the same for MySQL and PostgreSQL. The handshake precedes all commands, so

@@ -49,14 +49,56 @@ pub fn read_option(options: &[(String, String)], name: &str) -> Result<Option<Ve
 }
 
 /// Returns a better message than that of a TLS library, if there is one: [without
-/// keys](redact_pem), or with the likely causes.
+/// keys](redact_pem), or with the likely causes and what to do.
+///
+/// ```
+/// use session_core::store::pem::explain;
+///
+/// let explained = explain("no root trust anchors were provided");
+/// assert!(explained.is_some_and(|text| text.contains("ca-certificates")));
+/// ```
 #[must_use]
 pub fn explain(message: &str) -> Option<String> {
-    const CAUSES: &str = "the CA file is not given, empty, not PEM, or that of another authority";
-    match redact_pem(message) {
-        shown if shown != message => Some(shown.to_owned()),
-        _ => message
-            .contains("UnknownIssuer")
-            .then(|| format!("{message}: {CAUSES}")),
+    const UNTRUSTED: &str = "no trusted CA has signed the server's certificate. For a public CA, \
+        install the package ca-certificates, which slim container images lack. For a private CA, \
+        pass its certificate as the CA file, in PEM";
+
+    let shown = redact_pem(message);
+    if shown != message {
+        return Some(shown.to_owned());
+    }
+
+    // The second is what sqlx reports for `verify-ca` on a system without any CA.
+    let is_untrusted =
+        message.contains("UnknownIssuer") || message.contains("no root trust anchors");
+    let advice = reissue_advice(message).or(is_untrusted.then_some(UNTRUSTED))?;
+    Some(format!("{message}: {advice}"))
+}
+
+/// Returns how to reissue a certificate, if `message` is rustls's refusal of one that OpenSSL's
+/// commands make by default. Clients that use OpenSSL, such as `psql`, accept those.
+///
+/// ```
+/// use session_core::store::pem::reissue_advice;
+///
+/// assert!(reissue_advice("invalid peer certificate: CaUsedAsEndEntity").is_some());
+/// assert_eq!(reissue_advice("invalid peer certificate: UnknownIssuer"), None);
+/// ```
+#[must_use]
+pub fn reissue_advice(message: &str) -> Option<&'static str> {
+    // rustls says "peer certificate" of the client's own, too.
+    const VERSION_1: &str = "the server's or the client's certificate is X.509 version 1, but \
+        version 3 is required. Reissue it: write `subjectAltName=DNS:HOSTNAME` to a file, and add \
+        `-extfile FILE` to `openssl x509 -req`";
+    const AUTHORITY: &str = "the server uses a CA certificate as its own. Reissue it: add `-addext \
+        basicConstraints=critical,CA:FALSE -addext subjectAltName=DNS:HOSTNAME` to `openssl req \
+        -x509`, and use the new certificate as the CA file, too";
+
+    if message.contains("UnsupportedCertVersion") {
+        Some(VERSION_1)
+    } else if message.contains("CaUsedAsEndEntity") {
+        Some(AUTHORITY)
+    } else {
+        None
     }
 }

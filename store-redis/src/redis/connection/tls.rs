@@ -69,7 +69,9 @@ impl Tls {
                     .map_err(|_| invalid_pem("the key"))?;
                 builder
                     .with_client_auth_cert(chain(pem)?, key)
-                    .map_err(config)?
+                    .map_err(|error| {
+                        explain(&error.to_string()).map_or_else(|| config(error), config)
+                    })?
             }
             None => builder.with_no_client_auth(),
         };
