@@ -1,5 +1,6 @@
 //! Host names with several addresses, as those of a headless Service in Kubernetes.
 
+use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::mpsc;
 use std::{env, fs, thread};
@@ -9,7 +10,7 @@ use test_servers::{RedisCluster, RedisSentinel, RedisServer, free_port, until};
 use test_support::sessions::visitor;
 use test_support::time::{TIME_LIMIT, fast_forward};
 use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
@@ -100,6 +101,31 @@ async fn a_dead_address_does_not_hide_the_others_of_a_name() {
         visitor(&store.expect(url)).await
     };
     join_all(urls.iter().map(start)).await;
+}
+
+#[tokio::test]
+#[ignore = "it needs root: cargo xtask test"]
+async fn a_single_server_is_reached_although_its_other_address_hangs() {
+    if env::var_os(HAS_NAME).is_none() {
+        return run_with_name();
+    }
+
+    let server = RedisServer::start(&[]);
+    for alive in 0..2 {
+        let port = free_port();
+        let listener = TcpListener::bind((PODS[alive], port)).await.unwrap();
+        tokio::spawn(forward(listener, server.port()));
+
+        // Linux ignores attempts to connect while a listener's backlog is full.
+        let hanging = SocketAddr::new(PODS[1 - alive].parse().unwrap(), port);
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(hanging).unwrap();
+        let _listener = socket.listen(0).unwrap();
+        let _backlog = TcpStream::connect(hanging).await.unwrap();
+
+        let store = connect(&format!("redis://{NAME}:{port}")).await.unwrap();
+        visitor(&store).await;
+    }
 }
 
 #[test]

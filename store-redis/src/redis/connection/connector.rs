@@ -20,7 +20,7 @@ use crate::redis::connection::pipeline::{PipelineSender, wait};
 use crate::redis::connection::socket::{Socket, Stream};
 #[cfg(feature = "tls-no-provider")]
 use crate::redis::connection::tls::Tls;
-use crate::redis::connection::{Connection, Ifeq, dns};
+use crate::redis::connection::{Connection, Ifeq, dns, tcp};
 use crate::redis::error::{config, of_connecting, unavailable};
 use crate::redis::protocol::server_info::ServerInfo;
 
@@ -252,7 +252,7 @@ impl Connector {
 
         let opened = match address.resolved {
             Some(resolved) => TcpStream::connect(resolved).await,
-            None => TcpStream::connect((&*address.host, address.port)).await,
+            None => tcp::connect(&address.host, address.port).await,
         };
         let stream = opened.map_err(unavailable)?;
         stream.set_nodelay(true).map_err(unavailable)?;

@@ -6,6 +6,7 @@ pub(crate) mod in_use;
 pub(crate) mod memory;
 mod pipeline;
 mod socket;
+mod tcp;
 #[cfg(feature = "tls-no-provider")]
 pub(crate) mod tls;
 
