@@ -1,5 +1,8 @@
 //! The conversion of SQLite's errors into errors of a store.
 
+use std::error::Error as _;
+use std::path::Path;
+
 use rusqlite::{ErrorCode, ffi};
 use session_core::store::record::Corrupt;
 use session_core::store::{ErrorKind, StoreError};
@@ -67,6 +70,14 @@ fn is_damage(error: &rusqlite::Error) -> bool {
     )
 }
 
+/// Returns `true` if the file or its log cannot be opened for writing.
+fn is_denied(error: &rusqlite::Error) -> bool {
+    matches!(
+        error.sqlite_error_code(),
+        Some(ErrorCode::CannotOpen | ErrorCode::PermissionDenied | ErrorCode::ReadOnly)
+    )
+}
+
 #[allow(
     clippy::useless_conversion,
     reason = "the code is a `NonZero` in newer versions of rusqlite"
@@ -85,6 +96,23 @@ pub(crate) fn unopened(error: rusqlite::Error) -> StoreError {
     } else {
         rolled_back(error)
     }
+}
+
+/// Adds the folder and its permission to an error at the start, if `file` cannot be opened or
+/// written. SQLite blames the file even if that is writable, but its log cannot be created.
+pub(crate) fn with_folder(error: StoreError, file: &Path) -> StoreError {
+    let cause = error.source().and_then(|cause| cause.downcast_ref());
+    let (Some(cause), Some(folder)) = (cause.filter(|cause| is_denied(cause)), file.parent())
+    else {
+        return error;
+    };
+
+    let advice = format!(
+        "check that the folder {} exists, and that the application's user has write permission on \
+         it and on the database's files",
+        folder.display()
+    );
+    with_advice(error.kind(), cause, &advice)
 }
 
 /// Adapts the failure of a migration: no retry helps with a damaged file or with other tables.
@@ -114,12 +142,8 @@ pub(crate) fn rolled_back(error: rusqlite::Error) -> StoreError {
         // The index of the log cannot grow.
         _ if extended_code(&error) == Some(ffi::SQLITE_IOERR_SHMSIZE) => ErrorKind::Full,
         Some(ErrorCode::TooBig) => ErrorKind::TooLarge,
-        Some(
-            ErrorCode::CannotOpen
-            | ErrorCode::PermissionDenied
-            | ErrorCode::ReadOnly
-            | ErrorCode::AuthorizationForStatementDenied,
-        ) => ErrorKind::Config,
+        Some(ErrorCode::AuthorizationForStatementDenied) => ErrorKind::Config,
+        _ if is_denied(&error) => ErrorKind::Config,
         _ => ErrorKind::Unavailable,
     };
     StoreError::new(NAME, kind).because(error)

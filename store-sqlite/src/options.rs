@@ -10,9 +10,9 @@ use session_core::store::startup::warn_if_slow;
 use session_core::store::wait::Deadline;
 use session_core::store::{ErrorKind, StoreError, StoreFacts};
 
-use crate::error::{unavailable, unmigrated};
+use crate::error::{unavailable, unmigrated, with_folder};
 use crate::feed::FeedPublisher;
-use crate::sql::checkpoint::{Checkpointer, is_fragile};
+use crate::sql::checkpoint::{Checkpointer, warn_if_at_risk};
 use crate::sql::connection::{self, Connection, Settings};
 use crate::sql::file::{self, Watched};
 use crate::sql::migrate::{ADDITIONS, migrate};
@@ -98,7 +98,7 @@ impl SqliteStoreBuilder {
     session_core::store::shared_options!();
 
     /// Opens the file, and creates the file and the tables if they do not exist. Only its owner may
-    /// read a file that is created here.
+    /// read a file that is created here, and a line at the level `INFO` reports it.
     ///
     /// The path may be a `DATABASE_URL` of the application, such as `sqlite://app.db`, a file in
     /// the current folder. An option that neither SQLite nor a common client knows is refused.
@@ -118,7 +118,12 @@ impl SqliteStoreBuilder {
         check_scheme(&path, NAME)
             .map_err(|why| StoreError::new(NAME, ErrorKind::Config).because(why))?;
 
-        warn_if_slow(NAME, Some(&path), Box::pin(self.start())).await
+        let file = file::to_create(&file::resolve(&self.path));
+        let started = warn_if_slow(NAME, Some(&path), Box::pin(self.start())).await;
+        started.map_err(|error| match &file {
+            Some(file) => with_folder(error, file),
+            None => error,
+        })
     }
 
     async fn start(self) -> Result<SqliteStore, StoreError> {
@@ -133,7 +138,6 @@ impl SqliteStoreBuilder {
         // One connection writes. The others read beside it, so that a long list delays no request.
         let (writer, [loader, lister]) = match others {
             Some([checkpointer, loader, lister]) => {
-                warn_if_fragile();
                 settings.checkpointer = Some(Checkpointer::new(checkpointer));
 
                 let writer = Connection::new(writer, None, &settings);
@@ -192,6 +196,8 @@ impl SqliteStoreBuilder {
             if connection::is_private(&writer) {
                 return Ok((writer, None));
             }
+
+            warn_if_at_risk(rusqlite::version_number(), &writer);
             Ok((writer, Some([open()?, open()?, open()?])))
         });
 
@@ -201,15 +207,5 @@ impl SqliteStoreBuilder {
                 "the file could not be opened within the timeout",
             )),
         }
-    }
-}
-
-fn warn_if_fragile() {
-    if is_fragile(rusqlite::version_number()) {
-        tracing::warn!(
-            "SQLite {} may damage a file that several connections write to: use sqlx 0.9 or newer, \
-             rusqlite 0.39 or newer, or a file of its own for sessions",
-            rusqlite::version()
-        );
     }
 }

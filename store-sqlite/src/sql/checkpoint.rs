@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use session_core::store::runtime::Daemon;
 use tokio::task::spawn_blocking;
 
-use crate::sql::file::Watched;
+use crate::sql::file::{Watched, has_other_tables};
 
 /// The number of changes between two checkpoints: eight megabytes of log if the sessions are small.
 /// A session that changed several times in between is copied once.
@@ -37,7 +37,9 @@ pub(crate) struct Checkpointer {
 impl Checkpointer {
     /// Copies the log from time to time, until the value is dropped.
     pub(crate) fn new(connection: Watched) -> Self {
-        // A `FULL` checkpoint blocks writers, which avoids the bug of fragile versions.
+        // The bug of fragile versions needs a commit just as a checkpoint begins. A `FULL` one
+        // takes the write lock first, which keeps out other processes too. It goes on without the
+        // lock only after `BUSY_TIMEOUT`, which the store's transactions hardly ever last.
         let keeps_others_out =
             is_fragile(rusqlite::version_number()) && connection.busy_timeout(BUSY_TIMEOUT).is_ok();
         let statement = if keeps_others_out {
@@ -136,9 +138,22 @@ impl Copier {
     }
 }
 
+/// Warns if this version of SQLite is fragile, and the application uses the file too: its
+/// connections run checkpoints that take no write lock, and may have long transactions.
+pub(crate) fn warn_if_at_risk(version: i32, connection: &rusqlite::Connection) {
+    if is_fragile(version) && has_other_tables(connection) {
+        tracing::warn!(
+            "SQLite {} may damage a database that the session store shares with the application \
+             (WAL-reset bug): upgrade to sqlx 0.9 or rusqlite 0.39, or give the sessions a file of \
+             their own",
+            rusqlite::version()
+        );
+    }
+}
+
 /// Returns whether this version of SQLite may lose changes, or damage the file, if a connection
 /// copies the log while another one writes: <https://www.sqlite.org/wal.html#walresetbug>.
-pub(crate) const fn is_fragile(version: i32) -> bool {
+const fn is_fragile(version: i32) -> bool {
     // The fix is in 3.51.3, and was backported to 3.44.6 and 3.50.7.
     !matches!(
         version,
@@ -148,7 +163,30 @@ pub(crate) const fn is_fragile(version: i32) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use session_core::store::Sharding;
+    use test_support::log::Log;
+
     use super::*;
+    use crate::sql::migrate::migrate;
+
+    #[test]
+    fn a_fragile_version_is_reported_only_for_a_database_of_the_application() {
+        const OF_SQLX_0_8: i32 = 3_046_000;
+        let connection = rusqlite::Connection::open_in_memory().unwrap();
+        Log::capture();
+
+        warn_if_at_risk(OF_SQLX_0_8, &connection);
+        migrate(&connection, &Sharding::default(), &["ANALYZE"]).unwrap();
+        warn_if_at_risk(OF_SQLX_0_8, &connection);
+        assert_eq!(Log::take(), "");
+
+        connection
+            .execute_batch("CREATE TABLE sessions (id)")
+            .unwrap();
+        warn_if_at_risk(rusqlite::version_number(), &connection);
+        warn_if_at_risk(OF_SQLX_0_8, &connection);
+        Log::assert_one_line("a file of their own");
+    }
 
     #[test]
     fn the_version_of_sqlite_that_comes_with_the_store_keeps_its_log() {

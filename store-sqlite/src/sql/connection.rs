@@ -314,6 +314,10 @@ pub(crate) fn open(
         connection.pragma_update(None, "journal_size_limit", KEPT_LOG)?;
         connection.execute_batch(synchronous)?;
 
+        // A read-only container has no folder for temporary files. They hold what one statement
+        // changes or returns, which is about one session: none of the store's statements sorts.
+        connection.pragma_update(None, "temp_store", "MEMORY")?;
+
         // The first read opens the log, so that there is one to watch.
         connection.query_row("PRAGMA schema_version", [], |_| Ok(()))?;
         Ok((Watched::new(connection), mode))

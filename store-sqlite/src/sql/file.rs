@@ -59,17 +59,25 @@ pub(crate) fn check_options(path: &Path) -> Result<(), String> {
 /// Creates a file that only its owner may read, because it has the names and data of users. An
 /// existing one is left as it is. If this fails, SQLite says what is wrong.
 pub(crate) fn create_private(path: &Path) {
-    if let Some(path) = to_create(path) {
-        let mut options = std::fs::OpenOptions::new();
-        options.write(true).create_new(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let _ = options.open(path);
+    let Some(path) = to_create(path) else { return };
+
+    let mut options = std::fs::OpenOptions::new();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+
+    if options.open(&path).is_ok() {
+        tracing::info!(
+            "created the session database {}; if this happens at every start, restarts sign \
+             everybody out: keep its folder on a persistent volume",
+            path.display()
+        );
     }
 }
 
-/// The file that SQLite would create for a [resolved](resolve) path, with its default mode.
-fn to_create(path: &Path) -> Option<PathBuf> {
+/// The absolute path of the file that SQLite would create for a [resolved](resolve) path, with its
+/// default mode.
+pub(crate) fn to_create(path: &Path) -> Option<PathBuf> {
     // With these, SQLite creates no file. With `modeof`, the URL chooses the permissions.
     const OPT_OUTS: [&str; 4] = ["mode=ro", "mode=rw", "mode=memory", "vfs=memdb"];
 
@@ -85,7 +93,10 @@ fn to_create(path: &Path) -> Option<PathBuf> {
         file = PathBuf::from(&*percent_decode_str(name).decode_utf8().ok()?);
     }
 
-    (!file.to_string_lossy().starts_with(IN_MEMORY)).then_some(file)
+    if file.to_string_lossy().starts_with(IN_MEMORY) {
+        return None;
+    }
+    std::path::absolute(file).ok()
 }
 
 /// Returns whether a file holds the tables of a store, without changing it. One that cannot be read
@@ -96,6 +107,15 @@ pub(crate) fn has_tables(path: &Path) -> bool {
     let found = Connection::open_with_flags(path, flags)
         .and_then(|file| file.query_row(rows, [], |row| row.get::<_, i64>(0)));
     found.map_or_else(|error| !is_mismatch(&error), |rows| rows > 0)
+}
+
+/// Returns whether a database has tables other than the store's and SQLite's own, or may have.
+pub(crate) fn has_other_tables(connection: &Connection) -> bool {
+    let others = "SELECT EXISTS (SELECT 1 FROM sqlite_master
+        WHERE tbl_name NOT GLOB 'session_*' AND tbl_name NOT GLOB 'sqlite_*')";
+    connection
+        .query_row(others, [], |row| row.get(0))
+        .unwrap_or(true)
 }
 
 /// A connection that watches its files: the database, its write-ahead log, and the log's index.
@@ -188,10 +208,10 @@ fn identity(path: &Path) -> io::Result<(u64, u64)> {
     std::fs::metadata(path).map(|file| (file.dev(), file.ino()))
 }
 
-/// Elsewhere, a file that is open cannot be replaced.
+/// Elsewhere, a file that is open cannot be deleted or replaced, so none is watched.
 #[cfg(not(unix))]
-fn identity(path: &Path) -> io::Result<(u64, u64)> {
-    std::fs::metadata(path).map(|_| (0, 0))
+fn identity(_: &Path) -> io::Result<(u64, u64)> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 #[cfg(test)]
@@ -217,6 +237,18 @@ mod tests {
         ] {
             assert_eq!(resolve(Path::new(url)), PathBuf::from(path), "{url}");
         }
+    }
+
+    /// On Windows, each look at a file opens it, and the check cannot fail.
+    #[test]
+    fn files_are_watched_only_where_they_can_be_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let connection = Connection::open(folder.path().join("sessions.db")).unwrap();
+        let write = "PRAGMA journal_mode = WAL; CREATE TABLE orders (number)";
+        connection.execute_batch(write).unwrap();
+
+        let expected = if cfg!(unix) { FILES.len() } else { 0 };
+        assert_eq!(Watched::new(connection).files.len(), expected);
     }
 
     #[test]

@@ -233,3 +233,16 @@ async fn a_log_that_a_long_read_makes_grow_is_reported_once_and_shrinks_again() 
     .await;
     assert_eq!(warnings(), 1);
 }
+
+/// In a container without a volume, this line is the only sign of why everybody is signed out.
+#[tokio::test]
+async fn a_new_file_is_logged_once() {
+    let file = File::new();
+    Log::capture_shared();
+
+    for _ in 0..2 {
+        file.builder().open().await.unwrap();
+    }
+    let line = format!("created the session database {}", file.path().display());
+    assert_eq!(Log::text().matches(&line).count(), 1);
+}

@@ -135,6 +135,26 @@ async fn a_file_that_cannot_be_written_is_refused_when_it_is_opened() {
 }
 
 #[tokio::test]
+async fn a_file_that_cannot_be_created_is_refused_with_its_folder_and_the_permission() {
+    let folder = std::env::current_dir().unwrap().join("missing");
+    for path in [
+        "missing/sessions.db",
+        "sqlite://missing/sessions.db",
+        "sqlite://missing/sessions.db?mode=rwc",
+    ] {
+        let error = SqliteStore::open(path).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Config);
+
+        let text = error.in_words();
+        assert!(
+            text.contains(&format!("folder {} ", folder.display())),
+            "{text}"
+        );
+        assert!(text.contains("write permission"), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn a_file_of_another_sharding_or_of_a_newer_version_is_refused() {
     let file = File::new();
     drop(file.builder().open().await.unwrap());

@@ -57,3 +57,48 @@ async fn a_purge_finds_an_expired_session_behind_any_number_of_tombstones() {
     clock.advance(IDLE);
     assert_eq!(store.purge_expired(1_000).await.unwrap().len(), 1);
 }
+
+/// A container with a read-only root has no folder for temporary files.
+#[cfg(unix)]
+#[tokio::test]
+async fn a_large_session_is_changed_and_purged_without_a_temporary_file() {
+    use std::process::Command;
+    use std::time::UNIX_EPOCH;
+    use std::{env, fs};
+
+    use test_support::sessions::{letters, write};
+
+    const NAME: &str = "purge::a_large_session_is_changed_and_purged_without_a_temporary_file";
+    const IS_CHILD: &str = "SESSION_TEST_IS_CHILD";
+
+    // SQLite reads its variable once, so the test runs again in a process of its own.
+    if env::var_os(IS_CHILD).is_none() {
+        let folder = tempfile::tempdir().unwrap();
+        let handle = fs::File::open(&folder).unwrap();
+        handle.set_modified(UNIX_EPOCH).unwrap();
+
+        let output = Command::new(env::current_exe().unwrap())
+            .args(["--exact", NAME])
+            .env(IS_CHILD, "1")
+            .env("SQLITE_TMPDIR", folder.path())
+            .output()
+            .unwrap();
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(printed.contains("ok. 1 passed"), "{printed}");
+
+        // SQLite unlinks a temporary file at once, but that changes the folder's time.
+        assert_eq!(handle.metadata().unwrap().modified().unwrap(), UNIX_EPOCH);
+        return;
+    }
+
+    let file = File::new();
+    let clock = ManualClock::default();
+    let store = file.builder().clock(clock.clone()).open().await.unwrap();
+    let (id, _) = create(&store, &record_with_idle(IDLE)).await;
+    for key in ["a", "b", "c", "d"] {
+        assert!(write(&store, id, key, &letters(750_000)).await.unwrap());
+    }
+
+    clock.advance(IDLE);
+    assert_eq!(store.purge_expired(1_000).await.unwrap().len(), 1);
+}
