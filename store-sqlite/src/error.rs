@@ -9,14 +9,14 @@ use session_core::store::{ErrorKind, StoreError};
 
 use crate::store::NAME;
 
-const DAMAGED: &str = "the file is damaged: stop the program, and restore a backup, or delete the \
-    file if it holds only sessions";
+const DAMAGED: &str = "the file is damaged: stop the application and restore a backup, or delete \
+    the file if it holds only sessions";
 
-const CHANGED_TABLES: &str =
-    "the store's tables were dropped or changed: restart the program, which creates missing ones";
+const CHANGED_TABLES: &str = "the session tables were dropped or altered: restart the application \
+    to recreate missing tables";
 
-const OTHER_TABLES: &str = "a table whose name begins with `session_` is not as the store needs \
-    it: drop it if it is the store's, or give the sessions a file of their own";
+const OTHER_TABLES: &str = "a `session_*` table has an unexpected schema: drop it if it belongs to \
+    the session store, or use a separate file for sessions";
 
 /// The reason why a step failed: one call of the store, in a transaction that others may share.
 #[derive(Debug)]

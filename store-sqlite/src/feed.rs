@@ -92,7 +92,7 @@ impl Follower {
                 tokio::time::sleep(PERIOD).await;
 
                 let error = error.in_words();
-                tracing::warn!(%error, "the feed of sessions cannot be read; retrying");
+                tracing::warn!(%error, "cannot read session notifications; retrying");
             }
             could_read = caught_up.is_ok();
 

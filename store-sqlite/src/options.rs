@@ -188,7 +188,7 @@ impl SqliteStoreBuilder {
                 file::create_private(&path);
             } else if !file::has_tables(&path) {
                 return Err(StoreError::new(NAME, ErrorKind::Config)
-                    .because("the file has no tables of a session store"));
+                    .because("the database has no tables for sessions: check the path"));
             }
 
             let open = || connection::open(&path, synchronous, deadline);
@@ -203,9 +203,7 @@ impl SqliteStoreBuilder {
 
         match deadline.within(opening).await {
             Some(Ok(opened)) => opened,
-            _ => Err(unavailable(
-                "the file could not be opened within the timeout",
-            )),
+            _ => Err(unavailable("timed out opening the database")),
         }
     }
 }

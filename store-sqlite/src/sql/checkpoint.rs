@@ -25,6 +25,9 @@ pub(crate) const MAX_LOG_PAGES: i64 = 16_000;
 /// The timeout of the wait for other connections, where a checkpoint has to keep them from writing.
 const BUSY_TIMEOUT: Duration = Duration::from_millis(100);
 
+const LONG_READ: &str = "a read transaction has been open for long enough to block checkpoints: \
+    end it, or stop the process that holds it";
+
 /// A connection that only copies the log. Otherwise, the change that fills the log would wait for
 /// the disk, and so would all changes after it.
 #[derive(Clone, Debug)]
@@ -124,15 +127,15 @@ impl Copier {
                 self.has_warned = false;
                 return;
             }
-            Ok(_) => "a read transaction has been open for long: end it, or its program".to_owned(),
+            Ok(_) => LONG_READ.to_owned(),
             Err(error) => error.to_string(),
         };
 
         if !std::mem::replace(&mut self.has_warned, true) {
             tracing::warn!(
                 %error,
-                "the write-ahead log cannot be copied into the sessions' file, and keeps growing; \
-                 the next checkpoint retries"
+                "checkpoint failed, so the session database's write-ahead log keeps growing; \
+                 will retry"
             );
         }
     }

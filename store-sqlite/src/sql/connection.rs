@@ -115,7 +115,9 @@ impl Connection {
         }
 
         let outcome = outcome.lock().take();
-        outcome.ok_or_else(|| unavailable("a step ended without an outcome").unknown())
+        outcome.ok_or_else(|| {
+            unavailable("internal error: the operation returned no result").unknown()
+        })
     }
 }
 
@@ -191,7 +193,9 @@ fn run_batch(
     // The wait for this thread may have taken so long that the callers are gone.
     let last = operations.iter().map(|operation| operation.deadline).max();
     let Some(last) = last.filter(|last| !last.has_passed()) else {
-        return Err(BatchFailure::All(unavailable("no thread was free in time")));
+        return Err(BatchFailure::All(unavailable(
+            "timed out waiting for a blocking thread",
+        )));
     };
 
     // Stop waiting for another process before the callers time out, so that they learn that
@@ -327,9 +331,8 @@ pub(crate) fn open(
     if mode == "wal" || is_private(&connection) {
         Ok(connection)
     } else {
-        let why = format!(
-            "SQLite cannot keep a write-ahead log for this file: its journal mode is {mode}"
-        );
+        let why =
+            format!("cannot enable WAL mode for this database: its journal mode is still {mode}");
         Err(StoreError::new(NAME, ErrorKind::Config).because(why))
     }
 }

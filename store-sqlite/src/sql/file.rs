@@ -49,7 +49,7 @@ pub(crate) fn check_options(path: &Path) -> Result<(), String> {
         let mut known = OF_SQLITE.split(", ").chain(OF_THE_APPLICATION.split(", "));
         if !known.any(|known| known == name) {
             return Err(format!(
-                "sqlite: has no option {name:?}; it has {OF_SQLITE}"
+                "unknown option {name:?} in the SQLite URL; valid options are {OF_SQLITE}"
             ));
         }
     }
@@ -139,13 +139,14 @@ struct OpenFile {
 /// The suffix of each file's name, and the error if the file is gone.
 const FILES: [(&str, &str); 3] = [("", LOST_FILE), ("-wal", LOST_LOG), ("-shm", LOST_LOG)];
 
-const LOST_FILE: &str = "the file was deleted or replaced: put it back; or stop the program, \
-    delete the old log (-wal and -shm), which would damage another file, and start it again";
+const LOST_FILE: &str = "the database file was deleted or replaced: put it back. To use a different \
+    file, stop the application, delete the old log (-wal and -shm), which would corrupt that file, \
+    and restart";
 
-const LOST_LOG: &str = "the file's write-ahead log (-wal) or its index (-shm) was deleted or \
-    replaced, and the newest changes may be lost: stop all programs that use the file, run `PRAGMA \
-    integrity_check`, start them again, and repeat the last sign-outs. Other programs delete the \
-    log if this one has opened the file without SQLite, as for a copy or a download";
+const LOST_LOG: &str = "the database's write-ahead log (-wal) or its index (-shm) was deleted or \
+    replaced, so recent changes may be lost: stop all processes that use the database, run `PRAGMA \
+    integrity_check`, restart them, and repeat recent sign-outs. This can happen if the \
+    application opens the file without SQLite, for example to copy it";
 
 impl Watched {
     /// Notes the files of a connection that has read from its database. One in memory has none,

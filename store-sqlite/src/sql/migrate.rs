@@ -41,8 +41,8 @@ const PROBES: [&str; 3] = [
     "SELECT number, id, is_end FROM session_feed",
 ];
 
-const LOST_FENCES: &str = "the table session_fences is missing, so sign-ins that were revoked \
-    could still be completed: sign everybody out with `DELETE FROM session_records`, and restart";
+const LOST_FENCES: &str = "the table session_fences is missing, so revoked sign-ins could still \
+    succeed: sign everybody out with `DELETE FROM session_records`, then restart";
 
 /// Creates the tables if they are missing, and adds what they lack, within a transaction.
 pub(crate) fn migrate(
@@ -60,12 +60,12 @@ pub(crate) fn migrate(
     match present {
         Some((_, fingerprint)) if fingerprint != sharding.fingerprint() => {
             return Err(refused(
-                "the sessions in this file use another sharding key or version",
+                "this database was created with another sharding key or version: use the same one",
             ));
         }
         Some((version, _)) if version > VERSION => {
             return Err(refused(
-                "a newer release has replaced the tables in this file, and this one cannot use them",
+                "the schema is too new for this release: upgrade the application",
             ));
         }
         _ => {}
