@@ -114,8 +114,12 @@ impl Tenants {
             return Err("a name must be 1 to 63 lowercase letters, digits or hyphens".into());
         }
 
-        let url = self.parent.url("/").replace("://", &format!("://{name}."));
-        let site = Site::new(&url)?;
+        // `127.0.0.1`, the other examples' host, has no subdomains.
+        let parent = self.parent.url("/").replace("://127.0.0.1", "://localhost");
+        let url = parent.replace("://", &format!("://{name}."));
+
+        // The address has plain HTTP only if that was allowed for its parent.
+        let site = Site::new(&url).or_else(|_| Site::allowing_http(&url))?;
         let host = url.parse::<Uri>()?.host().unwrap_or_default().to_owned();
         let db = Db::new(name);
 
@@ -249,16 +253,14 @@ async fn main() -> Result<(), BoxError> {
     let secret = env::var("SECRET").unwrap_or(random.concat());
 
     let public = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
-    let (_, port) = public
-        .rsplit_once(':')
-        .ok_or("LISTEN must include a port")?;
-
-    // `127.0.0.1`, the other examples' host, has no subdomains.
-    let parent = env::var("SITE_URL").unwrap_or(format!("http://localhost:{port}"));
-    let parent = parent.replace("://127.0.0.1", "://localhost");
+    let (_, port) = public.rsplit_once(':').ok_or("LISTEN must include a port")?;
+    let parent = match env::var_os("SITE_URL") {
+        Some(_) => Site::from_env()?,
+        None => Site::new(&format!("http://localhost:{port}"))?,
+    };
 
     let tenants = Tenants {
-        parent: Site::new(&parent)?,
+        parent,
         store: store.clone(),
         secret: Secret::parse(&secret)?,
         routes: routes(),

@@ -70,8 +70,12 @@ pub fn error(error: &ErrorPage<'_>) -> String {
         let text = "If you clicked twice, one click went through. Check your account and inbox.";
         Page("Conflicting requests", html! { p { (text) } })
     } else {
-        let link = html! { @if let Some(page) = error.sign_in() { a href=(page) { "Sign in" } } };
-        Page(error.title(), html! { p { (error.text()) } (link) })
+        let body = html! {
+            p { (error.text()) }
+            @if let Some(page) = error.sign_in() { a href=(page) { "Sign in" } }
+            @if let Some(url) = error.site_url() { a href=(url) { (url) } }
+        };
+        Page(error.title(), body)
     };
     layout(&html! {}, page).into_string()
 }

@@ -40,6 +40,11 @@ impl App {
             );
         };
 
+        let is_local = domain == "localhost" || domain.ends_with(".localhost");
+        if origin.scheme() != "https" && !is_local {
+            return Err("SITE_URL needs https://: browsers offer no passkeys over HTTP".into());
+        }
+
         let webauthn = WebauthnBuilder::new(domain, &origin)?
             .timeout(challenge::LIFETIME)
             .build()?;

@@ -51,6 +51,7 @@ pub fn error(error: &ErrorPage<'_>) -> String {
     let body = html! {
         p { (error.text()) }
         @if let Some(page) = error.sign_in() { a href=(page) { "Sign in" } }
+        @if let Some(url) = error.site_url() { a href=(url) { (url) } }
     };
     layout(&html! {}, error.title(), &body).into_string()
 }

@@ -40,4 +40,11 @@ fn it_refuses_an_address_at_which_it_would_not_work() {
         let error = start(&folder, &[("SITE_URL", address)]).unwrap_err();
         assert!(error.contains("SITE_URL must be a domain"), "{error}");
     }
+
+    let plain_http = [
+        ("SITE_URL", "http://nas.local"),
+        ("SITE_ALLOW_HTTP", "true"),
+    ];
+    let error = start(&folder, &plain_http).unwrap_err();
+    assert!(error.contains("SITE_URL needs https://"), "{error}");
 }
