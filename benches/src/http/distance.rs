@@ -1,5 +1,4 @@
 //! One browser's visit, from its cart to its sign-out, while the store is 1 ms and 20 ms away.
-//! At 20 ms, also the throughput of many browsers.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,11 +8,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::browser::{Browser, Shape};
+use super::browser::Browser;
 use super::client::{Client as _, Http1};
 use super::delay::delayed;
-use super::network::{compare_groups, serve};
-use super::{CONNECTIONS, HTTP, HttpLength, Site, SiteRow, SiteSetup, Tier, quiet, tables};
+use super::network::serve;
+use super::{HTTP, HttpLength, Site, SiteSetup, Tier, concurrent, quiet};
+use crate::group::Filter;
 use crate::statistics::{median, shown, turns};
 use crate::stopwatch::Stopwatch;
 use crate::subject::Role;
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(61);
 
 /// The peer that all ratios refer to: it runs on axum, and sees a sign-out on another server.
 /// For each page, the faster of its pools counts.
-const REFERENCE: &str = "tower-sessions";
+pub(super) const REFERENCE: &str = "tower-sessions";
 
 /// The columns of the tables.
 const PAGES: [&str; 16] = [
@@ -61,10 +61,34 @@ pub(super) enum Routing {
 /// The seconds of each page, in every round.
 pub(super) type Times = BTreeMap<&'static str, Vec<f64>>;
 
-/// Returns the tables: the round trips of each page, its speed at each distance as a ratio, and
-/// the throughput.
+/// Runs what a filter such as `http/distance/visit/mysql` or `http/distance/concurrent/redis/ours`
+/// selects, and returns the tables.
 pub(super) async fn measure(
     sites: &[Site],
+    filter: &Filter,
+    setup: &SiteSetup,
+    length: HttpLength,
+    seed: u64,
+) -> String {
+    let is_chosen = |part: &str, site: &Site| {
+        let tier = format!("{:?}", site.tier);
+        let role = format!("{:?}", site.role);
+        filter.chooses(&[HTTP, "distance", part, &tier, &role])
+    };
+
+    let mut text = String::new();
+    if filter.chooses(&[HTTP, "distance", "visit"]) {
+        text += &visits(sites, |site| is_chosen("visit", site), setup, length, seed).await;
+    }
+
+    let sites = Vec::from_iter(sites.iter().filter(|site| is_chosen("concurrent", site)));
+    text + &concurrent::measure(&sites, setup, length, seed).await
+}
+
+/// Returns the tables: the round trips of each page, and its speed at each distance as a ratio.
+async fn visits(
+    sites: &[Site],
+    is_chosen: impl Fn(&Site) -> bool,
     setup: &SiteSetup,
     length: HttpLength,
     seed: u64,
@@ -72,7 +96,7 @@ pub(super) async fn measure(
     let clusters = [NEAR, FAR].map(Site::on_a_cluster);
     let [near_cases, cases] = clusters.each_ref().map(|cluster| {
         let mut cases = Vec::new();
-        for site in sites.iter().chain([cluster]) {
+        for site in sites.iter().chain([cluster]).filter(|site| is_chosen(site)) {
             cases.extend(site.routings.iter().map(|routing| (site, *routing)));
         }
         cases.sort_by_key(|(site, _)| site.tier);
@@ -106,38 +130,11 @@ pub(super) async fn measure(
         });
     }
 
-    text + &throughput(sites, setup, length, seed).await
-}
-
-/// Returns the tables of concurrent requests at the longer distance, for the sites on axum.
-async fn throughput(sites: &[Site], setup: &SiteSetup, length: HttpLength, seed: u64) -> String {
-    let setup = at_a_distance(setup, FAR);
-    let takes_part = |site: &&Site| {
-        let is_ours_or_reference =
-            site.name.starts_with("session-tower") || site.name.starts_with(REFERENCE);
-        is_ours_or_reference && site.routings.contains(&Routing::OneServer)
-    };
-
-    let mut cases = Vec::new();
-    for site in sites.iter().filter(takes_part) {
-        let address = serve(site, &setup).await;
-        for route in ["/read", "/count"] {
-            cases.push((SiteRow::new(site, route, Shape::Http1), address));
-        }
-    }
-
-    // At this distance, a turn takes seconds.
-    let length = HttpLength {
-        sessions: 4 * CONNECTIONS,
-        rounds: length.visits,
-        ..length
-    };
-    let rows = compare_groups(cases, length, seed).await;
-    tables(&format!("{CONNECTIONS} clients at {FAR:?}"), &rows)
+    text
 }
 
 /// The same servers, behind proxies that delay each round trip.
-fn at_a_distance(setup: &SiteSetup, delay: Duration) -> SiteSetup {
+pub(super) fn at_a_distance(setup: &SiteSetup, delay: Duration) -> SiteSetup {
     SiteSetup {
         redis: delayed(&setup.redis, delay),
         postgres: delayed(&setup.postgres, delay),

@@ -7,6 +7,7 @@ mod app;
 mod browser;
 mod chart;
 mod client;
+mod concurrent;
 mod delay;
 mod distance;
 mod in_process;
@@ -250,7 +251,8 @@ pub(crate) struct HttpLength {
     rounds: usize,
     turn: Duration,
     rounds_in_process: usize,
-    /// The number of visits to each site at the longer distance.
+    /// The number of visits to each site at the longer distance, and of turns of its concurrent
+    /// clients.
     visits: usize,
     /// `true` if a page is also timed after a minute without requests.
     pauses: bool,
@@ -314,7 +316,7 @@ pub(crate) async fn measure(
 
     let mut at_a_distance = String::new();
     if filter.chooses(&[HTTP, "distance"]) {
-        at_a_distance = distance::measure(sites, &setup, length, seed).await;
+        at_a_distance = distance::measure(sites, filter, &setup, length, seed).await;
     }
     (rows, at_a_distance)
 }

@@ -47,25 +47,31 @@ pub(super) async fn measure(
 }
 
 /// Measures the cases, one group after another.
-pub(super) async fn compare_groups(
-    mut cases: Vec<Case>,
-    length: HttpLength,
-    seed: u64,
-) -> Vec<SiteRow> {
+async fn compare_groups(mut cases: Vec<Case>, length: HttpLength, seed: u64) -> Vec<SiteRow> {
     cases.sort_by_key(|(row, _)| row.group());
 
-    // On the sites' runtime, their workers would poll the clients' sockets.
-    let measuring = tokio::task::spawn_blocking(move || {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let runtime = runtime.enable_all().build().unwrap();
-        let groups = cases.chunk_by(|(one, _), (other, _)| one.group() == other.group());
-        let rows = groups.flat_map(|group| match group[0].0.shape {
-            Shape::Http1 | Shape::Proxy => runtime.block_on(compare::<Http1>(group, length, seed)),
-            Shape::Http2 => runtime.block_on(compare::<Http2>(group, length, seed)),
-        });
-        rows.collect()
+    let measuring = on_own_thread(async move || {
+        let mut rows = Vec::new();
+        for group in cases.chunk_by(|(one, _), (other, _)| one.group() == other.group()) {
+            rows.extend(match group[0].0.shape {
+                Shape::Http1 | Shape::Proxy => compare::<Http1>(group, length, seed).await,
+                Shape::Http2 => compare::<Http2>(group, length, seed).await,
+            });
+        }
+        rows
     });
-    measuring.await.unwrap()
+    measuring.await
+}
+
+/// Runs clients. On the sites' runtime, their workers would poll the clients' sockets.
+pub(super) async fn on_own_thread<T: Send + 'static>(
+    clients: impl AsyncFnOnce() -> T + Send + 'static,
+) -> T {
+    let running = tokio::task::spawn_blocking(move || {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.enable_all().build().unwrap().block_on(clients())
+    });
+    running.await.unwrap()
 }
 
 /// Measures one group in rounds of its own. With all groups in a round, a site would wait so long
@@ -101,7 +107,7 @@ async fn compare<C: Client>(group: &[Case], length: HttpLength, seed: u64) -> Ve
 }
 
 /// Signs users in, and returns a request of each.
-async fn sign_in<C: Client>((row, address): &Case, users: usize) -> Vec<C::Request> {
+pub(super) async fn sign_in<C: Client>((row, address): &Case, users: usize) -> Vec<C::Request> {
     let (mut client, mut requests) = (Http1::connect(*address).await, Vec::new());
     for _ in 0..users {
         let mut browser = Browser::new();
