@@ -3,6 +3,9 @@
 
 #![cfg(test)]
 
+#[path = "store/counting.rs"]
+mod counting;
+
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
@@ -13,6 +16,8 @@ use test_servers::{MySqlServer, eventually};
 use test_support::relay::rewrite;
 use test_support::sessions::{fresh_subject, live, user, visitor};
 use test_support::time::{TIME_LIMIT, after_outage};
+
+use crate::counting::count_side_by_side;
 
 /// The timeout of calls that may go to a node that hangs.
 const SHORT: Duration = Duration::from_secs(2);
@@ -56,6 +61,12 @@ async fn stays_ended(store: &MySqlStore, id: SessionId) -> bool {
 async fn end(store: &MySqlStore, id: SessionId) {
     let is_confirmed = async || store.delete(id, Remember::Id).await.is_ok();
     eventually("the end is confirmed", is_confirmed).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn overlapping_statements_on_two_nodes_apply_each_edit_once() {
+    let (_nodes, stores) = cluster().await;
+    count_side_by_side([&stores[0], &stores[1]]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -207,6 +207,7 @@ pub(crate) fn other_servers(context: &Context) -> Report {
         (STORES, "mysql_test_clock::clause_"),
         (STORES, "mysql_server_clock::clause_0"),
         ("mysql", "other_versions::"),
+        ("mysql", "batching::"),
         ("outages", "mysql::surroundings_a_client_that_vanishes"),
         ("outages", "switchovers::mysql"),
         ("manual", "a_restored_mysql"),

@@ -7,4 +7,5 @@ pub(crate) mod driver;
 pub(crate) mod migrate;
 pub(crate) mod names;
 mod retry;
+mod swap;
 pub(crate) mod topology;

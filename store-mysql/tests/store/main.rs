@@ -4,6 +4,7 @@
 
 mod batching;
 mod connections;
+mod counting;
 mod failover;
 mod feed;
 mod imitations;

@@ -4,7 +4,9 @@
 use std::collections::VecDeque;
 
 use async_trait::async_trait;
+use futures_util::future::try_join_all;
 use parking_lot::Mutex;
+use session_conformance::{Proxy, Traffic};
 use session_core::adapter::Presented;
 use session_core::store::{
     Applied, ApplyOutcome, Change, ErrorKind, Freshness, LoadOutcome, Record, SessionId,
@@ -12,12 +14,18 @@ use session_core::store::{
 };
 use session_core::{SessionError, SessionHandle, Sessions};
 use store_memory::MemoryStore;
+use store_mysql::MySqlStore;
 use test_intercept::{Intercept, Interceptor};
+use test_servers::MySqlServer;
+use test_support::sessions::live;
+
+use crate::GENEROUS;
 
 tests![
     a_try_that_arrives_between_the_look_and_the_next_try_is_found_and_not_repeated,
     after_a_try_in_doubt_no_later_refusal_says_that_nothing_was_done,
     a_change_of_somebody_else_in_between_leaves_it_unknown,
+    on_mysql_edits_that_share_a_lost_reply_are_each_applied_once,
 ];
 
 /// The outcome of one attempt at a change.
@@ -162,5 +170,30 @@ async fn a_change_of_somebody_else_in_between_leaves_it_unknown() {
     match answer {
         Ok(n) => assert_eq!(stands(&far, &session).await, n),
         Err(error) => assert!(is_unknown(&error), "{error:?}"),
+    }
+}
+
+/// Their one statement has committed by then.
+async fn on_mysql_edits_that_share_a_lost_reply_are_each_applied_once() {
+    let server = MySqlServer::start(&[]);
+    let proxy = Proxy::start(server.port()).await;
+    let url = format!("mysql://root@127.0.0.1:{}/app", proxy.port());
+    let builder = MySqlStore::builder(url).time_limit(GENEROUS).without_feed();
+    builder.migrate().await.unwrap();
+    let sessions = Sessions::new(builder.connect().await.unwrap());
+    let visitors = [(); 12].map(|()| sessions.open(Presented::nothing()));
+
+    // The first round creates the sessions.
+    for round in 1..=30 {
+        proxy.set(Traffic::AnswerLost(fastrand::usize(..4)));
+        let counts = try_join_all(visitors.iter().map(count)).await.unwrap();
+        assert_eq!(counts, [round; 12]);
+    }
+
+    proxy.set(Traffic::Passes);
+    for visitor in &visitors {
+        let id = visitor.id().await.unwrap().unwrap();
+        let stored = live(sessions.store(), id).await.unwrap();
+        assert_eq!(stored.get("n"), Some("30"));
     }
 }
