@@ -40,7 +40,7 @@ pub(crate) fn failure(error: sqlx::Error) -> Failure {
         // another migration has just added.
         Some(1205 | 1060 | 1061) => Overtaken.into(),
         // No such table.
-        Some(1146) => refused(format!("{error}: {NO_TABLES}")).into(),
+        Some(1146) => refused(format!("{}: {NO_TABLES}", redacted(error))).into(),
         Some(1665) => refused(STATEMENT_BINLOG).into(),
         // ProxySQL has locked the connection to a host group, and a rule names another.
         Some(9006) => refused(MISROUTED).into(),
@@ -56,7 +56,26 @@ pub(crate) fn is_misrouted(failure: &Failure) -> bool {
 
 /// Translates an error of the driver, after which the caller must not try again.
 pub(crate) fn store_error(error: sqlx::Error) -> StoreError {
-    StoreError::new(NAME, kind(&error)).because(error)
+    StoreError::new(NAME, kind(&error)).because(redacted(error))
+}
+
+/// Cuts a message off before its first hexadecimal literal. The server or a proxy may quote a
+/// statement, whose literals hold sessions.
+fn redacted(error: sqlx::Error) -> Failure {
+    let message = error.to_string();
+    let mut starts = message.match_indices(['x', 'X']);
+    let before_literal = starts.find_map(|(at, _)| {
+        let (before, rest) = message.split_at_checked(at)?;
+        // A proxy may have escaped the quote.
+        let digits = rest.get(1..)?.trim_start_matches('\\').strip_prefix('\'')?;
+        let is_literal = digits.starts_with(|digit: char| digit.is_ascii_hexdigit());
+        is_literal.then_some(before)
+    });
+
+    match before_literal {
+        Some(before) => format!("{before}…").into(),
+        None => error.into(),
+    }
 }
 
 /// Returns whether the server has rolled a transaction back in favour of another one.

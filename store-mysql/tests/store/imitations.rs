@@ -2,9 +2,12 @@
 
 use std::error::Error as _;
 
+use session_core::store::SessionStore as _;
 use store_mysql::{MySqlStore, MySqlStoreBuilder};
 use test_servers::MySqlServer;
+use test_support::log::{Level, Log};
 use test_support::relay::rewrite;
+use test_support::sessions::{fresh_id, new_record};
 use test_support::time::TIME_LIMIT;
 
 use crate::support::{HOUR, open, try_open, visitor};
@@ -59,4 +62,21 @@ async fn a_read_that_proxysql_refuses_is_not_taken_for_missing_tables() {
     let error = rewriting(&server, read, refusal).await.migrate().await;
     let why = error.unwrap_err().in_words();
     assert!(why.contains("ProxySQL"), "{why}");
+}
+
+/// The server quotes a statement from the place of a syntax error on. Some proxies always quote it.
+#[tokio::test]
+async fn a_statement_that_an_error_quotes_shows_nothing_of_its_session() {
+    let server = MySqlServer::start(&[]);
+    open(&server).await;
+    let builder = rewriting(&server, "data) VALUES (x", "data) VALUE! (x").await;
+    let store = builder.connect().await.unwrap();
+
+    Log::capture_at(Level::TRACE);
+    let id = fresh_id();
+    let error = store.create(id, &new_record()).await.unwrap_err();
+
+    let shown = format!("{} {error:?} {}", error.in_words(), Log::text());
+    assert!(shown.contains("SQL syntax"), "{shown}");
+    assert!(!shown.contains(&id.to_string()), "{shown}");
 }

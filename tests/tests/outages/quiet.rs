@@ -19,7 +19,10 @@ use store_postgres::sqlx::{Connection as _, Executor as _, PgConnection};
 use test_servers::{MySqlServer, PostgresServer, eventually};
 use test_support::postgres::Schema;
 use test_support::relay::{self, Route};
-use test_support::sessions::{applied, fresh_id, fresh_subject, live, load_error, set, visitor};
+use test_support::sessions::{
+    applied, end_oldest, fresh_id, fresh_subject, live, load_error, new_record, set, sign_in,
+    visitor,
+};
 use test_support::time::{in_no_time, skip};
 use tokio::runtime::Builder;
 use tokio::task::spawn_blocking;
@@ -51,6 +54,11 @@ pub(crate) fn trials() -> Vec<Trial> {
         "quiet::postgres",
         "a_load_that_a_standby_answers_does_not_count",
         a_load_that_a_standby_answers_does_not_count,
+    ));
+    trials.push(trial(
+        "quiet::mysql",
+        "a_transaction_takes_two_round_trips",
+        a_transaction_takes_two_round_trips,
     ));
     trials
 }
@@ -227,6 +235,25 @@ async fn a_load_takes_one_round_trip_and_only_a_change_waits_for_a_check(server:
     skip(SECOND).await;
     let late = async { applied(site.store.apply(site.id, &change, seen.as_ref()).await) };
     assert_eq!(site.round_trips(late).await, 2);
+}
+
+async fn a_transaction_takes_two_round_trips() {
+    let server = Server::mysql();
+    let site = server.site(1).await;
+    let alice = fresh_subject();
+
+    // Each load is the connection's check. A sign-in also reads its ticket.
+    skip(SECOND).await;
+    let first_write = async {
+        site.read().await;
+        visitor(&site.store).await;
+    };
+    assert_eq!(site.round_trips(first_write).await, 1 + 2);
+
+    skip(SECOND).await;
+    let record = new_record();
+    let signing_in = sign_in(&site.store, &alice, &record, end_oldest(5));
+    assert_eq!(site.round_trips(signing_in).await, 1 + 2);
 }
 
 async fn a_load_survives_silent_and_slow_connections(server: Server) {
