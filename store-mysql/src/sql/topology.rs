@@ -168,6 +168,12 @@ impl Topology {
         }
     }
 
+    /// Returns whether a connection's check needs only the server's role, because
+    /// [`still_holds`](Self::still_holds) has nothing to ask.
+    pub(crate) const fn is_checked_by_role(self) -> bool {
+        !matches!(self, Self::SinglePrimary | Self::Offline)
+    }
+
     /// Returns whether a connection's server is still of this kind. Only those are asked whose
     /// calls would not notice.
     pub(crate) async fn still_holds(self, connection: &mut MySqlConnection) -> bool {

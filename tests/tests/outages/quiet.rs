@@ -45,6 +45,7 @@ macro_rules! on_both {
 pub(crate) fn trials() -> Vec<Trial> {
     let mut trials = on_both![
         a_load_takes_one_round_trip_and_only_a_change_waits_for_a_check,
+        a_change_right_after_a_load_never_waits_for_a_check,
         a_load_survives_silent_and_slow_connections,
         loads_on_silent_connections_log_in_together,
         slow_loads_do_not_log_in_again_and_again,
@@ -235,6 +236,22 @@ async fn a_load_takes_one_round_trip_and_only_a_change_waits_for_a_check(server:
     skip(SECOND).await;
     let late = async { applied(site.store.apply(site.id, &change, seen.as_ref()).await) };
     assert_eq!(site.round_trips(late).await, 2);
+}
+
+/// The connection is never idle for long, but a check is due every half second.
+async fn a_change_right_after_a_load_never_waits_for_a_check(server: Server) {
+    let site = server.site(1).await;
+    let pause = Duration::from_millis(40);
+
+    let pages = async {
+        for number in 0..30 {
+            let seen = live(&site.store, site.id).await;
+            advance(pause).await;
+            let change = set("cart", &number.to_string());
+            applied(site.store.apply(site.id, &change, seen.as_ref()).await);
+        }
+    };
+    assert_eq!(site.round_trips(pages).await, 2 * 30);
 }
 
 async fn a_transaction_takes_two_round_trips() {
