@@ -9,6 +9,7 @@ use futures_util::future::{join_all, try_join_all};
 use libtest_mimic::Trial;
 use session_conformance::{Proxy, Traffic};
 use session_core::Sessions;
+use session_core::store::batch::Batching;
 use session_core::store::{ErrorKind, Remember, SessionId, SessionStore as _, SharedStore};
 use store_layers::{Connecting, Draining, Sharded};
 use store_memory::MemoryStore;
@@ -55,6 +56,11 @@ pub(crate) fn trials() -> Vec<Trial> {
         "quiet::postgres",
         "a_load_that_a_standby_answers_does_not_count",
         a_load_that_a_standby_answers_does_not_count,
+    ));
+    trials.push(trial(
+        "quiet::postgres",
+        "limits_on_batches_hold_although_connections_are_free",
+        limits_on_batches_hold_although_connections_are_free,
     ));
     trials.push(trial(
         "quiet::mysql",
@@ -389,6 +395,40 @@ async fn the_cleanup_keeps_a_connection_open_unless_the_database_may_sleep(serve
     let before = site.proxy.requests();
     idle_for(45).await;
     assert_eq!(site.proxy.requests(), before);
+}
+
+async fn limits_on_batches_hold_although_connections_are_free() {
+    let server = PostgresServer::start(&["fsync=off"]);
+    let proxy = Proxy::start(server.port()).await;
+    let url = format!("postgres://postgres@127.0.0.1:{}/postgres", proxy.port());
+    let builder = PostgresStore::builder(url).time_limit(GENEROUS);
+    builder.migrate().await.unwrap();
+
+    let one_in_flight = Batching {
+        in_flight: 1,
+        ..Batching::default()
+    };
+    let builder = builder.without_feed().batching(one_in_flight);
+    let store: SharedStore = Arc::new(builder.connect().await.unwrap());
+    let id = visitor(&store).await;
+    let site = Site { proxy, store, id };
+
+    // Replies that all take the same time would allow more batches.
+    site.proxy.set(Traffic::Delayed(SECOND / 50));
+    for _ in 0..20 {
+        site.read().await;
+    }
+
+    let logins = site.count_logins(Route::to(server.port())).await;
+    let pages = (0..8).map(async |number| {
+        sleep(number * SECOND / 500).await;
+        site.read().await;
+    });
+    join_all(pages).await;
+
+    // One for the batch beside the first load, and on a busy machine one for a hedge.
+    let logins = logins.load(Ordering::SeqCst);
+    assert!(logins <= 2, "{logins} logins");
 }
 
 /// Imitates a proxy that sends only loads to a standby: all else gets a primary's answer.
