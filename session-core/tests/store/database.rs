@@ -6,11 +6,12 @@ use std::num::NonZero;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, join3};
+use futures_util::future::{join, join_all, join3};
 use parking_lot::Mutex;
 use session_core::store::database::{
     Database, DatabaseStore, Failure, Row, Select, Swap, Transaction,
 };
+use session_core::store::pool::Purpose;
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
     Applied, ApplyOutcome, Change, ClockSource, CreateOutcome, ErrorKind, Freshness, LoadOutcome,
@@ -253,6 +254,67 @@ async fn a_transaction_follows_a_single_statement_only_if_that_was_refused() {
             Fault::IsFull => assert_eq!(reported, (None, true)),
             _ => assert_eq!(reported, (Some(Applied::Unknown), false)),
         }
+    }
+}
+
+/// A table at a distance, which counts the rows that it is asked to swap.
+#[derive(Clone, Debug, Default)]
+struct Distant {
+    table: Table,
+    delay: Arc<Mutex<Duration>>,
+    reports_connections: bool,
+    swaps: Arc<Mutex<usize>>,
+}
+
+impl Database for Distant {
+    type Transaction = Work;
+
+    async fn begin(&self, shards: &[Shard]) -> Result<Work, Failure> {
+        let delay = *self.delay.lock();
+        sleep(delay).await;
+        self.table.begin(shards).await
+    }
+
+    async fn swap(&self, rows: &[Swap]) -> Result<bool, Failure> {
+        *self.swaps.lock() += rows.len();
+        Ok(false)
+    }
+
+    fn has_free_connection(&self, _: Purpose) -> Option<bool> {
+        self.reports_connections.then_some(true)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn edits_are_batched_apart_from_other_changes_only_while_reads_are_fast() {
+    for (reports_connections, later_millis, swaps) in [(true, 10, 8), (true, 50, 0), (false, 10, 0)]
+    {
+        let database = Distant {
+            delay: Arc::new(Mutex::new(Duration::from_millis(10))),
+            reports_connections,
+            ..Distant::default()
+        };
+        let mut facts = StoreFacts::new("table");
+        facts.clock = ClockSource::Server;
+        let store = DatabaseStore::new(database.clone(), facts);
+        let ids = join_all((0..8).map(|_| create(&store))).await;
+
+        *database.delay.lock() = Duration::from_millis(later_millis);
+        let mut copies = Vec::new();
+        for id in ids {
+            let Ok(LoadOutcome::Live(seen)) = store.load(id, Freshness::Source).await else {
+                panic!("the session is gone");
+            };
+            copies.push((id, seen));
+        }
+
+        let change = set();
+        let mixed = copies.iter().map(async |(id, seen)| {
+            let (_, edited) = join(create(&store), store.apply(*id, &change, Some(seen))).await;
+            edited.unwrap();
+        });
+        join_all(mixed).await;
+        assert_eq!(*database.swaps.lock(), swaps, "{later_millis} ms");
     }
 }
 
