@@ -253,7 +253,9 @@ async fn main() -> Result<(), BoxError> {
     let secret = env::var("SECRET").unwrap_or(random.concat());
 
     let public = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
-    let (_, port) = public.rsplit_once(':').ok_or("LISTEN must include a port")?;
+    let (_, port) = public
+        .rsplit_once(':')
+        .ok_or("LISTEN must include a port")?;
     let parent = match env::var_os("SITE_URL") {
         Some(_) => Site::from_env()?,
         None => Site::new(&format!("http://localhost:{port}"))?,

@@ -178,7 +178,7 @@ async fn on_mysql_edits_that_share_a_lost_reply_are_each_applied_once() {
     let server = MySqlServer::start(&[]);
     let proxy = Proxy::start(server.port()).await;
     let url = format!("mysql://root@127.0.0.1:{}/app", proxy.port());
-    let builder = MySqlStore::builder(url).time_limit(GENEROUS).without_feed();
+    let builder = MySqlStore::builder(url).timeout(GENEROUS).without_feed();
     builder.migrate().await.unwrap();
     let sessions = Sessions::new(builder.connect().await.unwrap());
     let visitors = [(); 12].map(|()| sessions.open(Presented::nothing()));

@@ -401,7 +401,7 @@ async fn limits_on_batches_hold_although_connections_are_free() {
     let server = PostgresServer::start(&["fsync=off"]);
     let proxy = Proxy::start(server.port()).await;
     let url = format!("postgres://postgres@127.0.0.1:{}/postgres", proxy.port());
-    let builder = PostgresStore::builder(url).time_limit(GENEROUS);
+    let builder = PostgresStore::builder(url).timeout(GENEROUS);
     builder.migrate().await.unwrap();
 
     let one_in_flight = Batching {
