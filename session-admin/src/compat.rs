@@ -10,7 +10,7 @@ use crate::server::{AdminServer, Listening};
 /// The former name of [`AdminServer`].
 // Not an alias: the signatures that releases have recorded name this type and its methods.
 #[derive(Clone, Debug)]
-#[must_use = "nothing is served until `listen`"]
+#[must_use = "the server does nothing until `listen` is called"]
 pub struct Answers(AdminServer);
 
 impl Answers {

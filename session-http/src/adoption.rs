@@ -25,7 +25,7 @@ impl Transport {
         if let Some((earlier, _)) = &self.adoption
             && *earlier != cookie
         {
-            tracing::warn!("only the last call of `with_adoption` or `adopting` takes effect");
+            tracing::warn!("only the last call to `with_adoption` or `adopting` takes effect");
         }
 
         sessions.note_adoption(&adoption);

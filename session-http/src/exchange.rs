@@ -203,7 +203,7 @@ impl<'t> Exchange<'t> {
             && error.kind() != ErrorKind::TooLarge
         {
             let error = &**error as &dyn std::error::Error;
-            tracing::error!(error, "a session could not be saved");
+            tracing::error!(error, "failed to save a session");
         }
 
         commit

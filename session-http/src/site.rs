@@ -312,7 +312,7 @@ pub enum InvalidSite {
     /// This origin has `http://`, and is not this machine.
     #[error(
         "{0} is plain HTTP, so anybody on the network could steal sessions. Use https://, even if \
-         a proxy terminates TLS, or http://localhost while you develop. To accept the risk, set \
+         a proxy terminates TLS, or http://localhost in development. To accept the risk, set \
          SITE_ALLOW_HTTP=true (a program that does not use `Site::from_env` must call \
          `Site::allowing_http` instead)"
     )]

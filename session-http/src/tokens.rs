@@ -53,7 +53,7 @@ pub(crate) fn read(tokens: &Tokens, head: &Head) -> Option<(Credential, Option<P
     match tokens.read(text) {
         Ok((token, presented)) => Some((Ok(token), Some(presented))),
         Err(reason) => {
-            tracing::debug!(%reason, "an access token was refused");
+            tracing::debug!(%reason, "rejected an access token");
             let is_ours = !reason.is_foreign() || tokens.claims_to_be_ours(text);
             let presented = is_ours.then(|| Presented::nothing().without_answer(true));
             Some((Err(reason), presented))
@@ -166,7 +166,7 @@ impl Exchange<'_> {
         }
 
         tracing::warn!(
-            "a sign-in was refused: its request presents an access token, and so gets no cookie. \
+            "rejected a sign-in: a request with an access token cannot be given a session cookie. \
              Send it without the token, or respond with tokens"
         );
         Some(Problem::NO_COOKIE)

@@ -106,8 +106,8 @@ impl Transport {
 
         if cookie.is_secure() && !self.cookie.is_secure() {
             tracing::warn!(
-                "`with_cookie` undoes `for_plain_http`: give the cookie `with_name(\"id\")` and \
-                 `with_secure(false)`"
+                "`with_cookie` overrides `for_plain_http`: configure the cookie with \
+                 `with_name(\"id\")` and `with_secure(false)`"
             );
         }
         self.cookie = cookie;
@@ -124,7 +124,8 @@ impl Transport {
 
         if *earlier != self && *earlier != Self::new() && !is_same_site {
             tracing::warn!(
-                "`with_transport` undoes all earlier settings, `for_site` and `for_plain_http` too"
+                "`with_transport` overrides all earlier settings, including `for_site` and \
+                 `for_plain_http`"
             );
         }
         self

@@ -13,9 +13,9 @@ use crate::request::head::DropReason;
 use crate::site::Site;
 
 /// The hint for a developer who opened the application from another machine, such as a phone.
-pub(crate) const FROM_ANOTHER_MACHINE: &str = "it is `Secure`, and the page came over plain HTTP \
-    from another machine. While you develop, create the session layer with `for_site` and \
-    `Site::allowing_http`, or open the page as `localhost`. In production, serve HTTPS";
+pub(crate) const FROM_ANOTHER_MACHINE: &str = "the cookie is `Secure`, but the page was loaded \
+    over plain HTTP from another machine. In development, create the session layer with `for_site` \
+    and `Site::allowing_http`, or open the page as `localhost`. In production, serve HTTPS";
 
 /// The hint for somebody who has deployed an application with its development address.
 pub(crate) const DEVELOPMENT_SITE: &str = "the site's address is for development, but the request \
@@ -49,7 +49,7 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
     static DOMAIN: Once = Once::new();
     static THIRD_PARTY: Once = Once::new();
     const SECURE: &str = "a browser will drop the session's cookie, because it is `Secure`: serve \
-                          HTTPS, or use `for_site` with an http:// address while you develop";
+                          HTTPS, or use `for_site` with an http:// address in development";
 
     let (once, reason, message) = match reason {
         DropReason::PlainHttp => (&PLAIN_HTTP, "the page came over plain HTTP", SECURE),
@@ -65,10 +65,10 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
         ),
         DropReason::Domain => (
             &DOMAIN,
-            "its domain does not cover the requested host, unless a proxy replaced that, or is a \
-             public suffix such as `co.uk`",
-            "a browser will drop the session's cookie: remove `CookieOptions::with_domain`, or \
-             set it to a domain of yours that includes the host",
+            "its domain is a public suffix such as `co.uk`, or does not cover the requested host \
+             (unless a proxy rewrote `Host`)",
+            "a browser will drop the session's cookie: remove `CookieOptions::with_domain`, or set \
+             it to a domain you own that covers the host",
         ),
     };
 
@@ -130,7 +130,7 @@ pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason)
         tracing::warn!(
             cookie = cookie.name(),
             path,
-            "the writes to a session were discarded, because {reason}"
+            "session writes were discarded, because {reason}"
         );
     });
 }
@@ -249,11 +249,11 @@ pub(crate) fn of_another_cookie_key() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "a cookie was refused because it does not fit this server's cookie key. If two \
-             applications share this host, {SEPARATE_COOKIES}. If one application's users are \
-             being signed out, give all its servers the same key (`token_format`), and rotate it \
-             in three steps: `OLD,NEW`, `NEW,OLD` and, once all older sessions have ended, `NEW`. \
-             OLD is `plain` if there was no key"
+            "rejected a cookie that does not fit this server's cookie key. If two applications \
+             share this host, {SEPARATE_COOKIES}. If one application's users are being signed out, \
+             give all its servers the same key (`token_format`), and rotate it in three steps: \
+             `OLD,NEW`, `NEW,OLD` and, once all older sessions have ended, `NEW`. OLD is `plain` \
+             if there was no key"
         );
     });
 }

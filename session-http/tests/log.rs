@@ -400,11 +400,11 @@ async fn inserts_into_a_full_session_get_one_line_a_minute() {
         let problem = insert(number).await;
         assert!(number < 1024 || problem == Some(Problem::TOO_LARGE));
     }
-    Log::assert_one_line("does not fit into its session");
+    Log::assert_one_line("exceeds the session's size limits");
 
     clock.advance(std::time::Duration::from_secs(60));
     assert_eq!(insert(2000).await, Some(Problem::TOO_LARGE));
-    Log::assert_one_line("does not fit into its session");
+    Log::assert_one_line("exceeds the session's size limits");
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ use crate::store::{NAME, Shared, SqliteStore};
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "a builder does nothing until `open`"]
+#[must_use = "the builder does nothing until `open` is called"]
 pub struct SqliteStoreBuilder {
     path: PathBuf,
     /// The pragmas that say when SQLite waits for the disk.
@@ -188,7 +188,7 @@ impl SqliteStoreBuilder {
                 file::create_private(&path);
             } else if !file::has_tables(&path) {
                 return Err(StoreError::new(NAME, ErrorKind::Config)
-                    .because("the database has no tables for sessions: check the path"));
+                    .because("the database has no session tables: check the path"));
             }
 
             let open = || connection::open(&path, synchronous, deadline);

@@ -107,5 +107,5 @@ fn apply_option(
 /// Reads the file of an option. The error leaves out the path, in case somebody has pasted the key
 /// itself there.
 fn read(name: &str, path: &str) -> Result<Vec<u8>, String> {
-    fs::read(path).map_err(|error| format!("the {name} file cannot be read: {error}"))
+    fs::read(path).map_err(|error| format!("cannot read the {name} file: {error}"))
 }

@@ -140,7 +140,7 @@ impl Bridge {
     fn with_expiry(self, expiry: Expiry) -> Self {
         if self.settings.expiry.is_some() {
             tracing::warn!(
-                "only the last call of `browser_session` or `persistent_session` takes effect"
+                "only the last call to `browser_session` or `persistent_session` takes effect"
             );
         }
         self.with(|settings| settings.expiry = Some(expiry))

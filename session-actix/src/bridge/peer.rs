@@ -59,7 +59,7 @@ macro_rules! version {
                     Ok(state) => Ok(state.as_ref().map(entries_of)),
                     // No later attempt can read it, so it must not be taken for an outage.
                     Err($peer::storage::LoadError::Deserialization(_)) => {
-                        tracing::warn!("a session of actix-session cannot be decoded");
+                        tracing::warn!("failed to decode an actix-session session");
                         Ok(None)
                     }
                     Err(error) => Err(error.into()),

@@ -103,8 +103,8 @@ fn warn_if_nested(request: &ServiceRequest) {
     if request.extensions_mut().insert(Bridged).is_some() {
         ONCE.call_once(|| {
             tracing::warn!(
-                "a `Bridge` is inside another. Each stores the other's entries, and so can sign a \
-                 user back in after \"sign out everywhere\": use them on separate scopes"
+                "one `Bridge` is nested inside another. Each stores the other's entries, which can \
+                 sign a user back in after \"sign out everywhere\": use them on separate scopes"
             );
         });
     }
@@ -129,7 +129,7 @@ impl Peers {
                 if !serde_json::from_str(text).is_ok_and(|value| peer.fill(name, value)) {
                     tracing::error!(
                         entry = name,
-                        "a session entry cannot be passed to actix-session"
+                        "failed to pass a session entry to actix-session"
                     );
                     return Err(Problem::INTERNAL.into());
                 }

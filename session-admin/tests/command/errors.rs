@@ -118,7 +118,11 @@ fn a_file_of_another_program_is_left_as_it_is() {
     std::fs::write(&file, "").unwrap();
     let refused = run(&format!("sqlite:{}", file.display()), &["count"]);
     assert_ne!(refused.code, 0);
-    assert!(refused.stderr.contains("no tables"), "{}", refused.stderr);
+    assert!(
+        refused.stderr.contains("no session tables"),
+        "{}",
+        refused.stderr
+    );
     assert_eq!(std::fs::metadata(&file).unwrap().len(), 0);
     assert_eq!(folder.path().read_dir().unwrap().count(), 1);
 }

@@ -158,5 +158,5 @@ impl fmt::Debug for dyn AnyUsers {
 }
 
 const WRONG_TYPE: SessionError = SessionError::Usage {
-    detail: "this type is not the `Users::User` of these sessions",
+    detail: "this type does not match the configured `Users::User` type",
 };

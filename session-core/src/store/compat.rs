@@ -145,7 +145,7 @@ pub mod sign_in {
     pub use crate::ticket::TICKET_LIFE;
 
     /// The input of one step on the server.
-    #[deprecated = "use `admit` in the step that inserts the session"]
+    #[deprecated = "call `admit` in the same atomic operation that inserts the session"]
     #[derive(Clone, Copy, Debug)]
     pub struct SignInStep<'a> {
         /// The ticket.
@@ -159,7 +159,7 @@ pub mod sign_in {
     }
 
     /// The live sessions of a subject at one instant.
-    #[deprecated = "use `admit` in the step that inserts the session"]
+    #[deprecated = "call `admit` in the same atomic operation that inserts the session"]
     #[derive(Clone, Debug)]
     pub struct SubjectSessions {
         /// The sessions, as [`SessionStore::sessions_of`] returns them.
@@ -172,7 +172,7 @@ pub mod sign_in {
     }
 
     /// The result of [`admit`]. It is valid until the sessions on which it is based change.
-    #[deprecated = "use `admit` in the step that inserts the session"]
+    #[deprecated = "call `admit` in the same atomic operation that inserts the session"]
     #[derive(Clone, Debug)]
     pub struct Decision {
         /// The [mark](SubjectSessions::mark) of the sessions on which the decision is based.
@@ -182,7 +182,7 @@ pub mod sign_in {
     }
 
     /// The two steps of a sign-in on a server.
-    #[deprecated = "use `admit` in the step that inserts the session"]
+    #[deprecated = "call `admit` in the same atomic operation that inserts the session"]
     #[async_trait]
     pub trait SignInSteps: SessionStore {
         /// The largest number of sessions that [`begin`](Self::begin) ends. If more must be
@@ -220,7 +220,7 @@ pub mod sign_in {
     ///
     /// As [`SessionStore::sign_in`]; `Unavailable` if other sign-ins keep changing the subject's
     /// sessions until `deadline`.
-    #[deprecated = "use `admit` in the step that inserts the session"]
+    #[deprecated = "call `admit` in the same atomic operation that inserts the session"]
     pub async fn sign_in_by_steps<S: SignInSteps>(
         store: &S,
         turns: &Turns<Subject>,

@@ -49,13 +49,13 @@ pub struct Binding {
 #[non_exhaustive]
 pub enum InvalidBinding {
     /// Chromium signs only a few times in nine minutes, and refreshes two minutes early.
-    #[error("a bound cookie must last between 5 minutes and a day")]
+    #[error("the lifetime of a bound cookie must be between 5 minutes and 1 day")]
     Life,
     /// The path is not absolute, or needs escapes.
-    #[error("{0:?} is not a path such as /session/binding")]
+    #[error("invalid path {0:?}: expected an absolute path such as /session/binding")]
     Path(String),
     /// The text is not a host, or a pattern for hosts.
-    #[error("{0:?} is not a host such as app.example.com or *.example.com")]
+    #[error("invalid host {0:?}: expected a host such as app.example.com or *.example.com")]
     Initiator(String),
 }
 

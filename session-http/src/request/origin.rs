@@ -17,7 +17,10 @@ use crate::syntax::is_made_of;
 
 /// The error for a text that is not an origin.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not an origin such as https://example.com or https://*.example.com")]
+#[error(
+    "invalid origin {0:?}: expected an origin such as https://example.com or \
+    https://*.example.com"
+)]
 pub struct InvalidOrigin(String);
 
 /// Shows the message, because `main` prints its error with `Debug`.

@@ -25,23 +25,24 @@ impl OriginVerdict {
             Self::Allowed => (RequestOrigin::Own, ""),
             Self::NeedsCsrfToken if head.only(Name::Origin) == Some(b"null") => (
                 RequestOrigin::Unproven,
-                "its `Origin` header is `null`, as a browser sends it over plain HTTP if the \
-                 page has `Referrer-Policy: no-referrer`, or from a sandbox. Serve the page with \
+                "the `Origin` header is `null`. Browsers send this from sandboxed frames, and over \
+                 plain HTTP if the page has `Referrer-Policy: no-referrer`. Serve the page with \
                  `Referrer-Policy: same-origin`, or send the session's CSRF token in \
                  `X-CSRF-Token`",
             ),
             Self::NeedsCsrfToken => (
                 RequestOrigin::Unproven,
-                "it has neither a `Sec-Fetch-Site` header nor a usable `Origin`, as is usual \
-                 for API clients, webhooks and tests. `SameOrigin::for_browsers()` on the \
-                 outermost session layer allows their `POST`. Or send `Origin: http://` followed \
-                 by the requested host. To sign in from a link, use `SignIn::from_any_origin`; on \
-                 a bridge, leave `Bridge::with_same_origin_sign_in` off instead",
+                "the request has neither a `Sec-Fetch-Site` header nor a usable `Origin`, which is \
+                 typical of API clients, webhooks and tests. To allow their `POST` requests, set \
+                 `SameOrigin::for_browsers()` on the outermost session layer, or send `Origin: \
+                 http://` followed by the requested host. To sign in from a link, use \
+                 `SignIn::from_any_origin`; on a bridge, leave `Bridge::with_same_origin_sign_in` \
+                 off instead",
             ),
             Self::Refused(CrossOrigin::FetchSite) => (
                 RequestOrigin::Foreign,
-                "its `Sec-Fetch-Site` header says that a page of another origin sent it. In the \
-                 outermost session layer's `with_same_origin`, list your other origins with \
+                "the `Sec-Fetch-Site` header indicates a cross-origin request. In the outermost \
+                 session layer's `with_same_origin`, list your other origins with \
                  `SameOrigin::with_origins`, or exempt a provider's callback route with \
                  `with_exemption`. To sign in there, after a provider's redirect, or from a link \
                  in an email, use `SignIn::from_any_origin`; on a bridge, leave \
@@ -49,27 +50,27 @@ impl OriginVerdict {
             ),
             Self::Refused(CrossOrigin::Origin) if head.host().is_none() => (
                 RequestOrigin::Foreign,
-                "it has an `Origin` header, but no `Host` to compare it with. In a test, add \
-                 `Host`, or send `Sec-Fetch-Site: same-origin` instead",
+                "the request has an `Origin` header, but no `Host` to compare it with. In a test, \
+                 add `Host`, or send `Sec-Fetch-Site: same-origin` instead",
             ),
             Self::Refused(CrossOrigin::Origin) if check.lacks_https(head) => (
                 RequestOrigin::Foreign,
-                "its `Origin` header shows that the page came over plain HTTP. Open it over HTTPS. \
-                 To run without TLS, set SITE_URL to the page's address, and SITE_ALLOW_HTTP=true \
-                 (in code: `for_site` with `Site::allowing_http`). If you use \
+                "the `Origin` header shows that the page was loaded over plain HTTP. Open it over \
+                 HTTPS. To run without TLS, set SITE_URL to the page's address, and \
+                 SITE_ALLOW_HTTP=true (in code: `for_site` with `Site::allowing_http`). If you use \
                  `SameOrigin::with_origins`, list this origin there, too",
             ),
             Self::Refused(CrossOrigin::Origin) if check.site.is_some() => (
                 RequestOrigin::Foreign,
-                "its `Origin` header matches neither the site's address nor the requested host. \
-                 If the page is yours, set SITE_URL to the address that the browser shows, with \
-                 the public port, not the container's. Or make the proxy forward `Host` with its \
-                 port (in nginx: `proxy_set_header Host $http_host`). List your other origins with \
+                "the `Origin` header matches neither the site's address nor the requested host. If \
+                 the page is yours, set SITE_URL to the address that the browser shows, with the \
+                 public port, not the container's. Or make the proxy forward `Host` with its port \
+                 (in nginx: `proxy_set_header Host $http_host`). List your other origins with \
                  `SameOrigin::with_origins`",
             ),
             Self::Refused(CrossOrigin::Origin) => (
                 RequestOrigin::Foreign,
-                "its `Origin` header does not match the requested host. Behind a proxy, make the \
+                "the `Origin` header does not match the requested host. Behind a proxy, make the \
                  proxy forward `Host` with its port, or use `SameOrigin::with_forwarded`. List \
                  your other origins with `SameOrigin::with_origins`",
             ),
@@ -82,7 +83,7 @@ impl OriginVerdict {
 #[non_exhaustive]
 pub enum CrossOrigin {
     /// `Sec-Fetch-Site` names another site, or another origin of the same site.
-    #[error("Sec-Fetch-Site names another origin")]
+    #[error("Sec-Fetch-Site indicates a cross-origin request")]
     FetchSite,
     /// `Origin` is not one of the application's origins.
     #[error("Origin is not one of the application's origins")]

@@ -118,7 +118,7 @@ impl ErrorPage<'_> {
                 "You need to be signed in to see this page. Sign in, then open it again.",
             ),
             "sign-in-again" if self.problem.factor().is_some() => (
-                "Please confirm that it is you",
+                "Please verify your identity",
                 "To protect your account, this page needs one more verification before you continue.",
             ),
             "sign-in-expired" => (
@@ -144,11 +144,11 @@ impl ErrorPage<'_> {
             ),
             "revoked" => (
                 "You could not be signed in",
-                "Your account is blocked or has just changed, or the sign-in took too long. If another try fails, contact us.",
+                "Your account is blocked or was just updated, or the sign-in timed out. Please try again, and contact us if the problem persists.",
             ),
             "invalid-link" | "invalid-code" => (
                 "This link no longer works",
-                "It has expired, or was already used. Please ask for a new one.",
+                "It has expired, or was already used. Please request a new one.",
             ),
             "another-user" => (
                 "Somebody else has signed in",
@@ -159,7 +159,7 @@ impl ErrorPage<'_> {
                 "You are impersonating this user. Return to your own account, or ask the user to do it.",
             ),
             "cross-origin" => (
-                "This did not come from our pages",
+                "We could not verify this request",
                 "To protect your account, nothing was changed. Open the page again from our site, and try once more.",
             ),
             "ended" | "superseded" | "conflict" => (
@@ -179,12 +179,12 @@ impl ErrorPage<'_> {
                 "Go back, remove something, and try again.",
             ),
             "not-bound" => (
-                "This needs a protected device",
+                "Device verification required",
                 "Sign in again, with a browser that can bind your session to this device.",
             ),
             "unavailable" | "full" if self.is_signed_out => (
                 "You are signed out in this browser",
-                "Our server has a problem, so your session may not have ended there yet. If somebody else may have used your account, sign in later and sign out everywhere.",
+                "Because of a server problem, your session may still be active. If somebody else may have used your account, sign in later and sign out everywhere.",
             ),
             "unavailable" | "full" | "unproven" | "not-refreshed" => (
                 "We will be right back",
@@ -240,7 +240,7 @@ impl ErrorPage<'_> {
             }
             (Some(WrongAddress::Development), _) => None,
             (None, Some(address)) => Some((address, "Sign in")),
-            (None, None) => Some((self.home, "Go to the start page")),
+            (None, None) => Some((self.home, "Go to the home page")),
         }
     }
 }

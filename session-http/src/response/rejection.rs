@@ -103,7 +103,8 @@ impl Rejection {
                 // The detail goes only into the body. The problem in the extensions must stay equal
                 // to `Problem::UNAVAILABLE`, with which applications compare it.
                 SessionError::Users(_) => {
-                    let detail = "the application's database of users failed, not the store";
+                    let detail = "the error came from the application's user database, not the \
+                        session store";
                     let document = self.problem.with_detail(detail).to_json();
                     return self.problem.response().map(|_| document);
                 }
@@ -146,7 +147,7 @@ impl From<TokenError> for Rejection {
             TokenError::ByAccessToken => Problem::TOKEN_INVALID.into(),
             error => {
                 let error = &error as &dyn Error;
-                tracing::error!(error, "a token could not be issued");
+                tracing::error!(error, "failed to issue a token");
                 Problem::INTERNAL.into()
             }
         }

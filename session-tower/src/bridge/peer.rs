@@ -96,7 +96,7 @@ macro_rules! version {
                     let record = match self.load(&id).await {
                         // No later attempt can read it, so it must not be taken for an outage.
                         Err(Error::Decode(_)) => {
-                            tracing::warn!("a session of tower-sessions cannot be decoded");
+                            tracing::warn!("failed to decode a tower-sessions session");
                             None
                         }
                         loaded => loaded?,

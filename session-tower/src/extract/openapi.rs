@@ -14,8 +14,8 @@ use crate::{
 
 type Responses = Vec<(Option<u16>, Response)>;
 
-const NOT_SIGNED_IN: (u16, &str) = (401, "Nobody is signed in, or the sign-in is too old.");
-const IMPERSONATED: (u16, &str) = (403, "An impersonator may not do this.");
+const NOT_SIGNED_IN: (u16, &str) = (401, "Not signed in, or a more recent sign-in is required.");
+const IMPERSONATED: (u16, &str) = (403, "Not allowed while impersonating a user.");
 const UNAVAILABLE: (u16, &str) = (
     503,
     "The session store or user database is unavailable. Retry.",
@@ -84,7 +84,7 @@ impl OperationOutput for Error {
     type Inner = Self;
 
     fn inferred_responses(_: &mut GenContext, _: &mut Operation) -> Responses {
-        vec![(None, problem("The request was refused, or has failed."))]
+        vec![(None, problem("The request was rejected or failed."))]
     }
 }
 

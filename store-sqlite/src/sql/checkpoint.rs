@@ -146,9 +146,9 @@ impl Copier {
 pub(crate) fn warn_if_at_risk(version: i32, connection: &rusqlite::Connection) {
     if is_fragile(version) && has_other_tables(connection) {
         tracing::warn!(
-            "SQLite {} may damage a database that the session store shares with the application \
-             (WAL-reset bug): upgrade to sqlx 0.9 or rusqlite 0.39, or give the sessions a file of \
-             their own",
+            "SQLite {} may corrupt a database that the session store shares with the application \
+             (WAL-reset bug): upgrade to sqlx 0.9 or rusqlite 0.39, or use a separate file for \
+             sessions",
             rusqlite::version()
         );
     }
@@ -188,7 +188,7 @@ mod tests {
             .unwrap();
         warn_if_at_risk(rusqlite::version_number(), &connection);
         warn_if_at_risk(OF_SQLX_0_8, &connection);
-        Log::assert_one_line("a file of their own");
+        Log::assert_one_line("a separate file for sessions");
     }
 
     #[test]

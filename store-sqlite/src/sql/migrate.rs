@@ -42,7 +42,7 @@ const PROBES: [&str; 3] = [
 ];
 
 const LOST_FENCES: &str = "the table session_fences is missing, so revoked sign-ins could still \
-    succeed: sign everybody out with `DELETE FROM session_records`, then restart";
+    complete: sign out all users with `DELETE FROM session_records`, then restart";
 
 /// Creates the tables if they are missing, and adds what they lack, within a transaction.
 pub(crate) fn migrate(
@@ -60,13 +60,15 @@ pub(crate) fn migrate(
     match present {
         Some((_, fingerprint)) if fingerprint != sharding.fingerprint() => {
             return Err(refused(
-                "this database was created with another sharding key or version: use the same one",
+                "sharding mismatch: other servers that share this store use a different sharding \
+                 key or version",
             ));
         }
         Some((version, _)) if version > VERSION => {
-            return Err(refused(
-                "the schema is too new for this release: upgrade the application",
-            ));
+            return Err(refused(format!(
+                "the schema was upgraded by a newer release: it is at version {version}, but this \
+                 release supports version {VERSION}"
+            )));
         }
         _ => {}
     }
@@ -127,8 +129,8 @@ fn add(connection: &Connection, additions: &[&str]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn refused(why: &'static str) -> Failure {
-    Failure::Aborted(StoreError::new(NAME, ErrorKind::Config).because(why))
+fn refused(why: impl Into<String>) -> Failure {
+    Failure::Aborted(StoreError::new(NAME, ErrorKind::Config).because(why.into()))
 }
 
 #[cfg(test)]

@@ -155,7 +155,7 @@ async fn a_wrong_value_of_a_builders_option_is_refused() {
         ("rediss://db?tls_cert=/a.pem", ["tls_cert", "tls_key"]),
         (
             "rediss://db?tls_roots=hunter2",
-            ["tls_roots", "cannot be read"],
+            ["tls_roots", "cannot read the"],
         ),
     ] {
         let outcome = AnyStore::open_existing(url).await.map(drop);

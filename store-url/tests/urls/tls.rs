@@ -198,7 +198,7 @@ async fn with_ca_files(server: &str, query: &str, files: &Files) -> Vec<String> 
     }
     fs::write(files.path("empty"), "").unwrap();
     open("empty", Some("PEM")).await;
-    open("missing", Some("cannot be read")).await;
+    open("missing", Some("cannot read the")).await;
     open("wrong", Some("invalid peer certificate")).await;
     open("wrong", Some("ca-certificates")).await;
     faults

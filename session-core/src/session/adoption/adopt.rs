@@ -39,7 +39,8 @@ const MAX_COOKIES: usize = 3;
 const MAX_ENTRIES: usize = 1_000;
 
 const SHORT_ID: SessionError = SessionError::Usage {
-    detail: "`Adopted::new` needs the legacy session's random key, of at least 16 bytes",
+    detail: "`Adopted::new` requires the legacy session's random key, which must be at least 16 \
+        bytes long",
 };
 
 impl Presented {

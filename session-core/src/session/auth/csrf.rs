@@ -198,8 +198,8 @@ impl SessionHandle {
             return Ok(());
         }
 
-        let detail = "it is a prefetch or a `HEAD`, which nobody has asked for yet. Sign in and \
-                      out by a form with `POST`";
+        let detail = "prefetch and `HEAD` requests cannot sign a user in or out. Use a form that \
+                      submits a `POST`";
         tracing::warn!(
             target: TARGET,
             detail,

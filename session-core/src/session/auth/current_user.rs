@@ -172,7 +172,8 @@ impl SessionHandle {
             Err(error) => return Err(database_error(error.into())),
         };
         if after.id != before.id {
-            let detail = "`change_password` is for the signed-in user, but another one was saved";
+            let detail = "`change_password` only applies to the signed-in user, but a different \
+                user was saved";
             return Err(SessionError::Usage { detail });
         }
         Ok(after)

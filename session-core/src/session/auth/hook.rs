@@ -25,7 +25,7 @@ use crate::session::users::{AnyUsers, BoxError, User};
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 const NO_USERS: SessionError = SessionError::Usage {
-    detail: "these sessions do not know your users: implement `Users`, and pass it to \
+    detail: "no user loader is configured: implement `Users` and pass it to \
              `Sessions::builder(store).users(…)`",
 };
 
@@ -123,13 +123,13 @@ fn wrong_type(given: &str, users: &dyn AnyUsers) -> SessionError {
              `Option<Current<User>>`"
         }
         Some((outer, _)) if outer.ends_with("::Current") => {
-            "Pass the user inside it: `&current.0`, or take the argument as `Current(user)`"
+            "Pass the inner user with `&current.0`, or destructure the argument as `Current(user)`"
         }
         _ => "Use that type here, or change `type User` in your `impl Users`",
     };
     let expected = users.row_type_name();
     let text = format!(
-        "`{given}` is not the `Users::User` of these sessions, which is `{expected}`. {remedy}"
+        "`{given}` does not match the configured `Users::User` type, `{expected}`. {remedy}"
     );
 
     let mut details = DETAILS.lock();

@@ -107,7 +107,8 @@ impl Sessions {
     ) -> Result<String, SessionError> {
         let lifetimes = Duration::from_secs(1)..=Timeouts::MAX_ABSOLUTE;
         if (purpose.address)(user).is_empty() || !lifetimes.contains(&purpose.lifetime) {
-            let detail = "a link needs an address, and a lifetime between a second and 400 days";
+            let detail = "a one-time link requires a non-empty address and a lifetime between 1 \
+                second and 400 days";
             return Err(SessionError::Usage { detail });
         }
         self.require_key()?;
@@ -264,8 +265,9 @@ impl SessionHandle {
 
         if self.opened().presented.is_safe {
             report(EventKind::LinkRefused(LinkRefusal::SafeMethod), None);
-            let detail = "mail scanners open links, so a `GET` cannot spend one. Let its page call \
-                          `check_link`, and show a form with `POST`";
+            let detail = "a `GET` cannot redeem a one-time link, because email scanners open \
+                          links. Call `check_link` on the landing page, and show a form that \
+                          submits a `POST`";
             return Err(SessionError::CrossOrigin { detail });
         }
         self.check_csrf().await.inspect_err(|error| {

@@ -44,7 +44,7 @@ pub fn read_option(options: &[(String, String)], name: &str) -> Result<Option<Ve
 
     match fs::read(path) {
         Ok(file) => Ok(Some(decode(&file))),
-        Err(error) => Err(format!("the file of {name} cannot be read: {error}")),
+        Err(error) => Err(format!("cannot read the {name} file: {error}")),
     }
 }
 
@@ -59,9 +59,9 @@ pub fn read_option(options: &[(String, String)], name: &str) -> Result<Option<Ve
 /// ```
 #[must_use]
 pub fn explain(message: &str) -> Option<String> {
-    const UNTRUSTED: &str = "no trusted CA has signed the server's certificate. For a public CA, \
-        install the package ca-certificates, which slim container images lack. For a private CA, \
-        pass its certificate as the CA file, in PEM";
+    const UNTRUSTED: &str = "the server's certificate is not signed by a trusted CA. For a public \
+        CA, install the ca-certificates package, which slim container images omit. For a private \
+        CA, pass its PEM certificate as the CA file";
 
     let shown = redact_pem(message);
     if shown != message {
@@ -90,9 +90,10 @@ pub fn reissue_advice(message: &str) -> Option<&'static str> {
     const VERSION_1: &str = "the server's or the client's certificate is X.509 version 1, but \
         version 3 is required. Reissue it: write `subjectAltName=DNS:HOSTNAME` to a file, and add \
         `-extfile FILE` to `openssl x509 -req`";
-    const AUTHORITY: &str = "the server uses a CA certificate as its own. Reissue it: add `-addext \
-        basicConstraints=critical,CA:FALSE -addext subjectAltName=DNS:HOSTNAME` to `openssl req \
-        -x509`, and use the new certificate as the CA file, too";
+    const AUTHORITY: &str = "the server presented a CA certificate instead of a server \
+        certificate. Reissue it: add `-addext basicConstraints=critical,CA:FALSE -addext \
+        subjectAltName=DNS:HOSTNAME` to `openssl req -x509`, and use the new certificate as the CA \
+        file, too";
 
     if message.contains("UnsupportedCertVersion") {
         Some(VERSION_1)

@@ -17,7 +17,7 @@ pub fn redact_pem(text: &str) -> &str {
         .iter()
         .any(|sign| text.contains(sign))
     {
-        return "PEM text that is damaged, or in place of a path (not shown; check its line breaks)";
+        return "malformed PEM, or PEM given instead of a path (redacted; check its line breaks)";
     }
     text
 }

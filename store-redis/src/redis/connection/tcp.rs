@@ -62,7 +62,7 @@ async fn race<A, T, F: Future<Output = io::Result<T>>>(
             () = sleep(ATTEMPT_DELAY), if untried.len() > 0 => {}
         }
     }
-    Err(last_error.unwrap_or_else(|| io::Error::other("the host name has no address")))
+    Err(last_error.unwrap_or_else(|| io::Error::other("the host name resolved to no addresses")))
 }
 
 #[cfg(test)]
@@ -102,7 +102,7 @@ mod tests {
             (&[(900, Ok("a")), (1, Err("refused"))], "a", 900),
             (&[(900, Ok("a")), (NEVER, Ok("b"))], "a", 900),
             (&[(1, Err("no route")), (1, Err("refused"))], "refused", 2),
-            (&[], "the host name has no address", 0),
+            (&[], "the host name resolved to no addresses", 0),
         ] {
             assert_eq!(
                 play(addresses).await,

@@ -123,9 +123,9 @@ fn crypto_provider() -> Result<Arc<CryptoProvider>, StoreError> {
 
     provider.ok_or_else(|| {
         config(
-            "TLS needs a crypto provider: call `install_default` on yours first, as in \
-             `rustls::crypto::ring::default_provider().install_default()`, or turn on the \
-             feature `tls` of store-redis",
+            "TLS requires a crypto provider: install one first, as in \
+             `rustls::crypto::ring::default_provider().install_default()`, or enable the `tls` \
+             feature of store-redis",
         )
     })
 }
@@ -176,7 +176,7 @@ fn chain(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, StoreError> {
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&decode(pem)).collect();
     match chain {
         Ok(chain) if !chain.is_empty() => Ok(chain),
-        Ok(_) => Err(config("there is no certificate in the PEM text")),
+        Ok(_) => Err(config("no certificate found in the PEM data")),
         Err(_) => Err(invalid_pem("a certificate")),
     }
 }

@@ -170,7 +170,7 @@ async fn another_site_does_nothing_in_the_name_of_a_user() {
     sign_in(&tab, &site).await;
     let evil = other_site(posts_to(&format!("{site}/act"))).await;
     tab.open(&evil).await;
-    tab.says("This did not come from our pages").await;
+    tab.says("We could not verify this request").await;
     tab.picture("refused.png").await;
     assert_eq!(count.get(), 0);
     tab.open(&format!("{site}/act")).await;
@@ -196,7 +196,7 @@ async fn one_line_refuses_the_forms_of_other_origins_and_admits_api_clients() {
         let form = other_site(posts_to(&format!("{site}/act"))).await;
         for host in ["127.0.0.1", &sibling, &own] {
             tab.open(&form.replace("127.0.0.1", host)).await;
-            tab.says("This did not come from our pages").await;
+            tab.says("We could not verify this request").await;
             tab.open(&format!("{site}/me")).await;
             tab.says("I am alice.").await;
         }
@@ -248,7 +248,7 @@ async fn another_site_signs_nobody_in_by_a_prefetch() {
     let tab = chromium.visit(&other_site(page).await).await;
     count.reaches(1).await;
     tab.click("button").await;
-    tab.says("This did not come from our pages").await;
+    tab.says("We could not verify this request").await;
     tab.open(&format!("{site}/me")).await;
     tab.says("I am nobody.").await;
     chromium.close().await;

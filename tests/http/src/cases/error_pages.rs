@@ -174,7 +174,7 @@ async fn a_form_of_another_site_is_not_told_to_use_https(given: Given) {
         form("https://other.example"),
     ] {
         let shown = page(world.play(request, never_reached).await, 403).await;
-        assert!(shown.contains("did not come from our pages"), "{shown}");
+        assert!(shown.contains("could not verify this request"), "{shown}");
         assert!(shown.contains(r#"href="/""#), "{shown}");
     }
 }

@@ -78,7 +78,7 @@ async fn on_every_entry_point(
             let body = text(response).await;
             assert!(!body.contains("alice"), "{path}");
             if path == "/current" && expected(path) == 503 {
-                assert_eq!(body.contains("database of users"), cfg!(debug_assertions));
+                assert_eq!(body.contains("user database"), cfg!(debug_assertions));
             }
         }
         world.db.set_down(false);

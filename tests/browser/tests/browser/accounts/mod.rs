@@ -119,7 +119,7 @@ async fn post_from_another_origin(live: &Deployment, tab: &Tab) {
 
     tab.open(&format!("http://127.0.0.1:{port}")).await;
     tab.submit("button").await;
-    tab.says("This did not come from our pages").await;
+    tab.says("We could not verify this request").await;
 }
 
 async fn sign_up(live: &mut Deployment, tab: &Tab) {
