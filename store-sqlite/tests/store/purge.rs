@@ -59,35 +59,28 @@ async fn a_purge_finds_an_expired_session_behind_any_number_of_tombstones() {
 }
 
 /// A container with a read-only root has no folder for temporary files.
-#[cfg(unix)]
+#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_large_session_is_changed_and_purged_without_a_temporary_file() {
+    use std::env;
     use std::process::Command;
-    use std::time::UNIX_EPOCH;
-    use std::{env, fs};
 
     use test_support::sessions::{letters, write};
 
     const NAME: &str = "purge::a_large_session_is_changed_and_purged_without_a_temporary_file";
-    const IS_CHILD: &str = "SESSION_TEST_IS_CHILD";
+    /// This folder looks writable, so SQLite tries no other. But no file can be created in it.
+    const UNUSABLE: &str = "/proc/self/fd";
 
-    // SQLite reads its variable once, so the test runs again in a process of its own.
-    if env::var_os(IS_CHILD).is_none() {
-        let folder = tempfile::tempdir().unwrap();
-        let handle = fs::File::open(&folder).unwrap();
-        handle.set_modified(UNIX_EPOCH).unwrap();
-
+    // SQLite reads the variable once, so the test runs again in a process of its own.
+    if !env::var("SQLITE_TMPDIR").is_ok_and(|folder| folder == UNUSABLE) {
         let output = Command::new(env::current_exe().unwrap())
             .args(["--exact", NAME])
-            .env(IS_CHILD, "1")
-            .env("SQLITE_TMPDIR", folder.path())
+            .env("SQLITE_TMPDIR", UNUSABLE)
             .output()
             .unwrap();
+
         let printed = String::from_utf8_lossy(&output.stdout);
         assert!(printed.contains("ok. 1 passed"), "{printed}");
-
-        // SQLite unlinks a temporary file at once, but that changes the folder's time.
-        assert_eq!(handle.metadata().unwrap().modified().unwrap(), UNIX_EPOCH);
         return;
     }
 
