@@ -200,7 +200,11 @@ async fn with_ca_files(server: &str, query: &str, files: &Files) -> Vec<String> 
     open("empty", Some("PEM")).await;
     open("missing", Some("cannot read the")).await;
     open("wrong", Some("invalid peer certificate")).await;
-    open("wrong", Some("ca-certificates")).await;
+
+    // Unlike `wrong`, this does not even have the name of the server's issuer.
+    let (unrelated, _) = Authority::new().issue("other.example");
+    fs::write(files.path("unrelated"), unrelated).unwrap();
+    open("unrelated", Some("ca-certificates")).await;
     faults
 }
 

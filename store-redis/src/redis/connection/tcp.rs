@@ -75,6 +75,7 @@ mod tests {
 
     /// Races addresses that each have an outcome after so many milliseconds. Returns the result,
     /// and the milliseconds that it took.
+    #[allow(clippy::disallowed_methods, reason = "tokio's clock is paused")]
     async fn play(addresses: &[(u64, Result<&'static str, &str>)]) -> (String, u128) {
         let start = Instant::now();
         let raced = race(addresses.to_vec(), |(millis, outcome)| async move {
