@@ -58,7 +58,8 @@ const NO_DATABASE: &str =
 ///
 /// - its pool: `pool`, `pool_size`, `pool_timeout`, `connection_limit`, `reconnect`,
 ///   `autoReconnect`;
-/// - its timeouts: `timeout`, `connect_timeout`, `read_timeout`, `write_timeout`, `socket_timeout`;
+/// - its timeouts: `timeout` (unless `store-url` opens the store), `connect_timeout`,
+///   `read_timeout`, `write_timeout`, `socket_timeout`;
 /// - its texts and times: `encoding`, `characterEncoding`, `useUnicode`, `time_zone`,
 ///   `serverTimezone`, `connectionTimeZone`, `useLegacyDatetimeCode`, `zeroDateTimeBehavior`,
 ///   `parseTime`, `loc`;

@@ -63,15 +63,24 @@ pub(crate) fn number(name: &str, text: &str) -> Result<usize, String> {
     feature = "mysql"
 ))]
 pub(crate) fn duration(name: &str, text: &str) -> Result<std::time::Duration, String> {
-    let time = humantime::parse_duration(text)
-        .ok()
-        .filter(|time| !time.is_zero())
+    let time = parse_duration(text)
         .ok_or_else(|| invalid(name, text, "a duration such as 500ms, in lowercase"))?;
 
     if text.contains('M') {
         tracing::warn!("{name}={text}: M means months; use m for minutes");
     }
     Ok(time)
+}
+
+#[cfg(any(
+    feature = "cluster",
+    feature = "redis",
+    feature = "postgres",
+    feature = "mysql"
+))]
+fn parse_duration(text: &str) -> Option<std::time::Duration> {
+    let time = humantime::parse_duration(text).ok()?;
+    (!time.is_zero()).then_some(time)
 }
 
 /// The refusal of a URL that has the timeout under its former name, too.
@@ -81,16 +90,14 @@ pub(crate) const TWO_TIMEOUTS: &str = "timeout and limit are the same option: re
 /// Leaves out a `timeout` that is meant for the application's own client, with which the store
 /// may share a `DATABASE_URL`. Releases have accepted it, so it cannot be refused.
 ///
-/// It is not the store's if it has no unit, as in Rails, or if the URL has the store's timeout
-/// under its former name, `limit`.
+/// It is the store's only if it is a duration above 0, unlike Rails's `5000` or Go's `0s`, and the
+/// URL does not have the store's timeout under its former name, `limit`.
 #[cfg(any(feature = "postgres", feature = "mysql"))]
 pub(crate) fn without_client_timeout(mut options: Vec<(String, String)>) -> Vec<(String, String)> {
     let has_limit = options.iter().any(|(name, _)| name == "limit");
+    let is_duration = |text: &str| parse_duration(text).is_some();
 
-    options.retain(|(name, value)| {
-        let has_unit = value.contains(char::is_alphabetic);
-        name != "timeout" || (has_unit && !has_limit)
-    });
+    options.retain(|(name, value)| name != "timeout" || (is_duration(value) && !has_limit));
     options
 }
 

@@ -20,7 +20,7 @@ fn usage_errors_say_how_to_correct_them() {
         ("sqlite:", &["count"], "has no file path"),
         ("'MEMORY:'", &["count"], "app:PATH"),
         ("mysql://?timeout=2M", &["count"], "M means months"),
-        ("mysql://?timeout=2S", &["count"], "lowercase"),
+        ("redis://?timeout=2S", &["count"], "lowercase"),
         (
             "sqlite:/missing/a.db",
             &["migrate"],

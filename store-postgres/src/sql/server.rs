@@ -60,8 +60,9 @@ use crate::error::{is_login_refused, is_tls_refused};
 ///
 /// - its pool: `pool`, `pool_size`, `pool_max_conns`, `pool_min_conns`, `pool_timeout`,
 ///   `connection_limit`;
-/// - its timeouts: `timeout`, `connect_timeout`, `socket_timeout`, `keepalives`, `keepalives_idle`,
-///   `keepalives_interval`, `keepalives_count`, `tcpKeepAlive`, `tcp_user_timeout`;
+/// - its timeouts: `timeout` (unless `store-url` opens the store), `connect_timeout`,
+///   `socket_timeout`, `keepalives`, `keepalives_idle`, `keepalives_interval`, `keepalives_count`,
+///   `tcpKeepAlive`, `tcp_user_timeout`;
 /// - its texts and times: `charset`, `encoding`, `client_encoding`, `timezone`;
 /// - its tables: `schema`, `currentSchema`, `search_path`. Those of the store are in the
 ///   [builder's schema](crate::PostgresStoreBuilder::schema);

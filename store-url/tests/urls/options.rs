@@ -193,6 +193,8 @@ async fn the_timeout_has_two_names() {
     for server in [&postgres, &mysql] {
         for (query, seconds) in [
             ("timeout=9000", 5),
+            ("timeout=0s", 5),
+            ("timeout=PT9S", 5),
             ("limit=62s&timeout=9000", 62),
             ("limit=62s&timeout=1s", 62),
         ] {
