@@ -4,13 +4,8 @@
 # The image's C library must be as new as that of the machine on which the programs were built.
 ARG BASE=debian:stable-slim
 FROM ${BASE}
-# TLS to a hosted store needs ca-certificates, which Debian's and Ubuntu's images lack.
-# On an image without a shell, such as scratch, replace this step with a COPY of /etc/ssl/certs/ca-certificates.crt.
-RUN if command -v apt-get; then \
-        apt-get update \
-        && apt-get install --yes --no-install-recommends ca-certificates \
-        && rm -rf /var/lib/apt/lists/*; \
-    fi
+# TLS to a hosted store needs ca-certificates, which Debian's and Ubuntu's images lack. To add it:
+# RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
 COPY demo /usr/local/bin/shop
 # For people on call: docker compose exec one sessions --store app:/tmp/shop.sock list
 COPY sessions /usr/local/bin/
