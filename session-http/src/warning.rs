@@ -91,9 +91,10 @@ pub(crate) fn of_missing_cookie(cookie: &SessionCookie, user_agent: Option<&[u8]
             browser = client.browser.as_deref(),
             "a browser signed in, but did not send the session cookie with its next page. Likely \
              causes: a proxy adds `Secure` over plain HTTP, or rewrites the cookie's path or \
-             domain (in nginx: `proxy_cookie_flags`, `proxy_cookie_path`); the site is in a frame \
-             on another host, or was not opened at its own address (SITE_URL); the browser blocks \
-             cookies, or still has a `Secure` cookie of this name from HTTPS"
+             domain (in nginx: `proxy_cookie_flags`, `proxy_cookie_path`); a cache removes \
+             `Cookie`; the site is in a frame on another host, or was not opened at its own \
+             address (SITE_URL); the browser blocks cookies, or still has a `Secure` cookie of \
+             this name from HTTPS"
         );
     });
 }

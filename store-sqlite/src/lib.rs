@@ -82,8 +82,9 @@
 //!
 //! Prefer `sqlx` 0.9. Version 0.8 comes with SQLite 3.46, which [may damage a
 //! file](https://www.sqlite.org/wal.html#walresetbug) that several connections write to. The
-//! store's own checkpoints avoid that bug, but those of the application do not. So with such a
-//! version, the store logs a warning when it opens a file that has other tables.
+//! store's regular checkpoints take the write lock, which avoids that bug, but those of the
+//! application do not. So with such a version, the store logs a warning when it opens a file that
+//! has other tables.
 
 mod abilities;
 mod error;
