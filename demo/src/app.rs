@@ -234,7 +234,7 @@ impl App {
                 }
                 Ok(None) => return,
                 Err(error) => {
-                    tracing::warn!(%error, "failed to count the drained store's sessions")
+                    tracing::warn!(%error, "failed to count the drained store's sessions");
                 }
             }
 

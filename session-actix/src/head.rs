@@ -94,7 +94,7 @@ pub(crate) fn actix_status(status: StatusCode) -> actix_web::http::StatusCode {
 
 /// Returns the problem of a route without a session, and logs it.
 pub(crate) fn without_middleware() -> Problem {
-    const REASON: &str = "the code that uses it is not inside a `SessionMiddleware`. Add \
+    const REASON: &str = "the handler or middleware is not inside a `SessionMiddleware`. Add \
         `.wrap(SessionMiddleware::for_site(…))` to the `App` or the scope, after the `.wrap` of \
         every middleware and error handler that uses the session: the last one is the outermost";
     tracing::error!("the session is not available: {REASON}");

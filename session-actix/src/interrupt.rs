@@ -107,9 +107,9 @@ pub(crate) fn log_skipped_middleware() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::info!(
-            "an extractor's rejection bypassed any middleware inside the `SessionMiddleware`: \
-             register CORS, default headers and logging after it, or `catch_rejections()` before \
-             them"
+            "an extractor rejected a request, and the response bypassed any middleware inside the \
+             `SessionMiddleware`: register CORS, default headers and logging after it, or register \
+             `catch_rejections()` before them"
         );
     });
 }

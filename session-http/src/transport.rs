@@ -302,8 +302,8 @@ fn warn_of_same_cookie(cookie: &SessionCookie) {
     ONCE.call_once(|| {
         tracing::warn!(
             cookie = cookie.name(),
-            "two session layers, one inside the other, have different sessions but the same \
-             cookie, so signing in to one signs users out of the other: rename one cookie with \
+            "two nested session layers have different sessions but the same cookie, so signing in \
+             to one signs users out of the other: rename one cookie with \
              `CookieOptions::with_name`"
         );
     });

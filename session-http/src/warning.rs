@@ -18,18 +18,18 @@ pub(crate) const FROM_ANOTHER_MACHINE: &str = "the cookie is `Secure`, but the p
     and `Site::allowing_http`, or open the page as `localhost`. In production, serve HTTPS";
 
 /// The hint for somebody who has deployed an application with its development address.
-pub(crate) const DEVELOPMENT_SITE: &str = "the site's address is for development, but the request \
-    was for another host, or used HTTPS. Set SITE_URL to the public address, such as \
+pub(crate) const DEVELOPMENT_SITE: &str = "the site is configured with a development address, but \
+    the request was for another host or used HTTPS. Set SITE_URL to the public address, such as \
     https://example.com. An http:// address also needs SITE_ALLOW_HTTP=true (in code: \
     `Site::allowing_http`)";
 
 /// The hint for a developer whose page is on another site than the application.
 pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site made the request. \
-    Serve both from one site, such as `app.example.com` and `api.example.com`, or give the cookie \
-    `with_same_site(SameSite::None)` and `with_partitioned(true)`";
+    Serve both from one site, such as `app.example.com` and `api.example.com`, or configure the \
+    cookie with `with_same_site(SameSite::None)` and `with_partitioned(true)`";
 
 /// The hint for a developer whose sign-in page requires a sign-in.
-pub(crate) const PROTECTED_SIGN_IN: &str = "the sign-in page is behind `require_sign_in` itself. \
+pub(crate) const PROTECTED_SIGN_IN: &str = "the sign-in page itself is behind `require_sign_in`. \
     In axum, add its route after that layer; in actix-web, register it before that scope";
 
 /// The advice for two applications that overwrite each other's cookie.
@@ -48,26 +48,22 @@ pub(crate) fn of_dropped_cookie(reason: DropReason) {
     static SAFARI: Once = Once::new();
     static DOMAIN: Once = Once::new();
     static THIRD_PARTY: Once = Once::new();
-    const SECURE: &str = "a browser will drop the session's cookie, because it is `Secure`: serve \
+    const SECURE: &str = "a browser will drop the session cookie, because it is `Secure`: serve \
                           HTTPS, or use `for_site` with an http:// address in development";
 
     let (once, reason, message) = match reason {
-        DropReason::PlainHttp => (&PLAIN_HTTP, "the page came over plain HTTP", SECURE),
-        DropReason::Safari => (
-            &SAFARI,
-            "Safari requires HTTPS even on this machine",
-            SECURE,
-        ),
+        DropReason::PlainHttp => (&PLAIN_HTTP, "the page was loaded over plain HTTP", SECURE),
+        DropReason::Safari => (&SAFARI, "Safari requires HTTPS even on localhost", SECURE),
         DropReason::ThirdParty => (
             &THIRD_PARTY,
             FROM_ANOTHER_SITE,
-            "a browser will drop the session's cookie, because it is a third-party cookie",
+            "a browser will drop the session cookie, because it is a third-party cookie",
         ),
         DropReason::Domain => (
             &DOMAIN,
-            "its domain is a public suffix such as `co.uk`, or does not cover the requested host \
-             (unless a proxy rewrote `Host`)",
-            "a browser will drop the session's cookie: remove `CookieOptions::with_domain`, or set \
+            "the cookie's domain is a public suffix such as `co.uk`, or does not cover the \
+             requested host (unless a proxy rewrote `Host`)",
+            "a browser will drop the session cookie: remove `CookieOptions::with_domain`, or set \
              it to a domain you own that covers the host",
         ),
     };
@@ -89,9 +85,9 @@ pub(crate) fn of_missing_cookie(cookie: &SessionCookie, user_agent: Option<&[u8]
         tracing::warn!(
             cookie = cookie.name(),
             browser = client.browser.as_deref(),
-            "a browser signed in, but did not send the session cookie with its next page. Likely \
-             causes: a proxy adds `Secure` over plain HTTP, or rewrites the cookie's path or \
-             domain (in nginx: `proxy_cookie_flags`, `proxy_cookie_path`); a cache removes \
+            "a browser signed in, but did not send the session cookie with its next page request. \
+             Likely causes: a proxy adds `Secure` over plain HTTP, or rewrites the cookie's path \
+             or domain (in nginx: `proxy_cookie_flags`, `proxy_cookie_path`); a cache removes \
              `Cookie`; the site is in a frame on another host, or was not opened at its own \
              address (SITE_URL); the browser blocks cookies, or still has a `Secure` cookie of \
              this name from HTTPS"
@@ -116,8 +112,8 @@ pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason)
     let (once, reason) = match reason {
         DiscardReason::Path => (
             &PATH,
-            "the request is outside the cookie's path: if a proxy strips a path prefix, set \
-             that with `with_base_path`",
+            "the request is outside the cookie's path: if a proxy strips a path prefix, pass the \
+             prefix to `with_base_path`",
         ),
         DiscardReason::Host => (
             &HOST,
@@ -158,8 +154,8 @@ pub(crate) fn of_implied_csrf_check() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "`SameSite=None` has turned on the CSRF check, which refused a request. If that was \
-             one of yours, list its origin with `SameOrigin::with_origins`. Set \
+            "`SameSite=None` has turned on the CSRF check, which rejected a request. If the \
+             request was legitimate, list its origin with `SameOrigin::with_origins`. Set \
              `with_check_on_all_routes(false)` only if the application has its own CSRF check"
         );
     });
@@ -279,9 +275,10 @@ pub(crate) fn of_missing_forwarded_for(proxies: usize, is_mistake: impl FnOnce()
     ONCE.call_once(|| {
         tracing::warn!(
             proxies,
-            "a browser's request has fewer addresses in `X-Forwarded-For` than `with_proxies` \
-             expects, so clients can forge theirs: correct the number, or make each proxy add to \
-             the header. In nginx: `proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for`"
+            "a browser request has fewer addresses in `X-Forwarded-For` than the number set with \
+             `with_proxies`, so clients can spoof their IP address: correct the number, or make \
+             each proxy append to the header. In nginx: `proxy_set_header X-Forwarded-For \
+             $proxy_add_x_forwarded_for`"
         );
     });
 }

@@ -176,7 +176,7 @@ async fn a_refused_origin_is_shown_beside_the_host() {
     });
     let log = log.await;
     assert!(
-        log.contains("https://shop.example with the host backend:8080"),
+        log.contains("origin https://shop.example, host backend:8080"),
         "{log}"
     );
 }
@@ -372,7 +372,7 @@ async fn a_site_with_the_wrong_port_is_shown_beside_the_origin() {
     for part in [
         "SITE_URL",
         "public port",
-        "http://nas.local:8080 with the host nas.local and the site http://nas.local:3000",
+        "origin http://nas.local:8080, host nas.local, site http://nas.local:3000",
     ] {
         assert!(log.contains(part), "{part}: {log}");
     }
@@ -400,11 +400,11 @@ async fn inserts_into_a_full_session_get_one_line_a_minute() {
         let problem = insert(number).await;
         assert!(number < 1024 || problem == Some(Problem::TOO_LARGE));
     }
-    Log::assert_one_line("exceeds the session's size limits");
+    Log::assert_one_line("exceeds the session size limits");
 
     clock.advance(std::time::Duration::from_secs(60));
     assert_eq!(insert(2000).await, Some(Problem::TOO_LARGE));
-    Log::assert_one_line("exceeds the session's size limits");
+    Log::assert_one_line("exceeds the session size limits");
 }
 
 #[tokio::test]

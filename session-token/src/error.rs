@@ -158,9 +158,7 @@ pub enum InvalidTokens {
     #[error("the same key was added twice")]
     Duplicate,
     /// Claims are to be taken from a type that is not that of the sessions' users.
-    #[error(
-        "the argument type of `claims_from` must be the user type that the sessions' `Users` loads"
-    )]
+    #[error("the argument type of `claims_from` must match the configured `Users::User` type")]
     Users,
 }
 

@@ -451,7 +451,7 @@ fn log_longest_claim(claims: &NewClaims<'_>, error: &TokenError) {
             claim,
             bytes,
             %error,
-            "cannot issue a token: this entry is too large for a claim"
+            "cannot issue a token: a session entry is too large for a claim"
         );
     }
 }

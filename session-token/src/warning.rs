@@ -19,9 +19,9 @@ pub(crate) fn of_another_client(expected: &str) {
     ONCE.call_once(|| {
         tracing::warn!(
             expected,
-            "rejected a token refresh with an unknown `client_id`. If the id is your app's, set \
-             it with `TokensBuilder::client`, and keep tokens issued under the old id valid with \
-             `accept_client`"
+            "rejected a token refresh with an unknown `client_id`. If the id belongs to your app, \
+             set it with `TokensBuilder::client`, and keep tokens issued under the old id valid \
+             with `accept_client`"
         );
     });
 }

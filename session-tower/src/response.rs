@@ -7,7 +7,7 @@ use session_http::Problem;
 /// Returns the problem of a route or a middleware without a session, and logs it.
 #[cfg_attr(not(feature = "axum"), allow(dead_code))] // Otherwise only a bridge calls it.
 pub(crate) fn without_layer() -> Problem {
-    const REASON: &str = "the code that uses it is not inside a `SessionLayer`. Add \
+    const REASON: &str = "the handler or middleware is not inside a `SessionLayer`. Add \
         `.layer(SessionLayer::for_site(…))` after the last route, and after every middleware that \
         uses the session: a layer covers only what was added to the router before it. In a \
         `ServiceBuilder`, the `SessionLayer` comes before such middleware";

@@ -25,8 +25,8 @@ impl From<ReplicaError> for StoreError {
                 unavailable().because("this node is still copying sessions from the other nodes")
             }
             ReplicaError::Unsure => unavailable().because(
-                "this node has just started alone, and a node that holds the session may still \
-                 join",
+                "this node has just started without peers, and a node that holds the session may \
+                 still join",
             ),
             ReplicaError::Retired => unavailable().because(Obstacle::Retired),
             ReplicaError::TooLarge(reason) => Self::too_large(NAME, reason),

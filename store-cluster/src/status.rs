@@ -62,8 +62,8 @@ impl ClusterStore {
             ),
             Figure::new(
                 "session_cluster_clock_jump_seconds",
-                "Seconds by which this node's clock has jumped ahead, until all other nodes' \
-                 clocks agree",
+                "Seconds by which this node's clock has jumped ahead; reset when all other nodes \
+                 agree on the time",
                 self.node().clock_jump().map_or(0, |jump| jump.as_secs()),
             ),
             Figure::new(

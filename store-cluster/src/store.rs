@@ -242,7 +242,7 @@ impl ClusterStore {
             tracing::debug!(
                 seq,
                 ?ack,
-                "a change was applied locally, but not acknowledged in time"
+                "a session change was applied locally, but not acknowledged in time"
             );
             unavailable().unknown().because(elapsed)
         })

@@ -256,7 +256,7 @@ impl PollState {
             let mut call = self.tables.acquire(Purpose::Read).await?;
             let rows = call.run(&query).await?;
             let [time, older, rows @ ..] = rows.as_slice() else {
-                return Err("the server did not return the time".into());
+                return Err("the server did not return the current time".into());
             };
 
             let mut notifications = Vec::new();

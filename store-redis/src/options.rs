@@ -425,7 +425,7 @@ impl RedisStoreBuilder {
         if self.certificates.demand_tls() {
             return Err(config(
                 "`tls_roots`, `tls_identity` and `tls_server_name` require a TLS URL: use the \
-                 scheme rediss, rediss-sentinel or rediss-cluster",
+                 rediss, rediss-sentinel or rediss-cluster scheme",
             ));
         }
         Ok(None)

@@ -92,7 +92,7 @@ impl Follower {
                 tokio::time::sleep(PERIOD).await;
 
                 let error = error.in_words();
-                tracing::warn!(%error, "cannot read session notifications; retrying");
+                tracing::warn!(%error, "failed to read session notifications; retrying");
             }
             could_read = caught_up.is_ok();
 

@@ -129,7 +129,7 @@ impl Address {
         }
         if !matches!(url.path(), "" | "/") {
             return Err(format!(
-                "unexpected path {:?} in a cluster:// URL",
+                "unexpected path {:?} in the cluster URL",
                 url.path()
             ));
         }
@@ -180,8 +180,9 @@ impl Address {
                 ("memory", size) => self.memory = Some(bytes("memory", size)?),
                 (other, _) => {
                     return Err(format!(
-                        "unknown cluster:// option {other:?}: expected seeds, node, advertise, \
-                         certs, plaintext, ack, timeout, wait, expect, forget_after or memory"
+                        "unknown option {other:?} in the cluster URL: expected seeds, node, \
+                         advertise, certs, plaintext, ack, timeout, wait, expect, forget_after or \
+                         memory"
                     ));
                 }
             }
@@ -196,15 +197,16 @@ impl Address {
         self.security = match (certs, is_plaintext) {
             (Some(_), true) => {
                 return Err(
-                    "plaintext and certs are mutually exclusive: remove one of them".to_owned(),
+                    "the plaintext and certs options are mutually exclusive: remove one of them"
+                        .to_owned(),
                 );
             }
             (None, true) => Security::Plaintext,
             (Some(certs), false) => Security::Tls(certs),
             (None, false) => {
                 return Err(
-                    "cluster nodes require certificates: add certs=DIRECTORY, or plaintext if all \
-                     nodes run on this machine"
+                    "cluster nodes require certificates: add certs=DIRECTORY to the URL, or the \
+                     plaintext option if all nodes run on this machine"
                         .to_owned(),
                 );
             }

@@ -9,7 +9,8 @@ pub(crate) fn open(url: &str) -> Result<MemoryStore, String> {
     let (path, query) = url.split_once('?').unwrap_or((url, ""));
     if !matches!(path, "memory:" | "memory://") {
         return Err(
-            "a memory: URL takes no path, and its only option is max, as in memory:?max=50"
+            "the memory store URL takes no path, and its only option is `max`, as in \
+             `memory:?max=50`"
                 .to_owned(),
         );
     }
@@ -20,7 +21,7 @@ pub(crate) fn open(url: &str) -> Result<MemoryStore, String> {
             "max" => builder.max_sessions(number(&name, &value)?),
             other => {
                 return Err(format!(
-                    "unknown memory: option {other:?}: the only option is max"
+                    "unknown option {other:?} in the memory store URL: the only option is `max`"
                 ));
             }
         };

@@ -40,8 +40,8 @@ pub(crate) async fn open_existing(url: &str) -> Result<SqliteStore, StoreError> 
 fn path(url: &str) -> Result<&str, StoreError> {
     if matches!(url, "sqlite:" | "sqlite://" | "file:" | "file://") {
         return Err(refused(
-            "the URL has no file path: expected sqlite:FILE, or sqlite::memory: for an in-memory \
-             database"
+            "the URL has no file path: expected `sqlite:FILE`, or `sqlite::memory:` for an \
+             in-memory database"
                 .to_owned(),
         ));
     }

@@ -103,8 +103,9 @@ fn warn_if_nested(request: &ServiceRequest) {
     if request.extensions_mut().insert(Bridged).is_some() {
         ONCE.call_once(|| {
             tracing::warn!(
-                "one `Bridge` is nested inside another. Each stores the other's entries, which can \
-                 sign a user back in after \"sign out everywhere\": use them on separate scopes"
+                "one `Bridge` is nested inside another. Each stores the other's session entries, \
+                 which can sign a user back in after \"sign out everywhere\": use them on separate \
+                 scopes"
             );
         });
     }
@@ -185,7 +186,9 @@ fn all_edits(after: Entries, _: &Mirror) -> Entries {
 fn only_removals(after: Entries, mirror: &Mirror) -> Entries {
     let before = mirror.snapshot();
     if has_inserts(&before, &after) {
-        tracing::warn!("a request's inserts were not stored, because a middleware returned `Err`");
+        tracing::warn!(
+            "values inserted into the session were discarded, because a middleware returned `Err`"
+        );
     }
 
     let unchanged = |name: String| before.get(&name).cloned().map(|text| (name, text));

@@ -94,7 +94,7 @@ impl Admin {
         };
 
         if !forget(node.to_owned()).await? {
-            let why = format!("no failed node named {node:?} is known to this node");
+            let why = format!("this node's member list has no failed node named {node:?}");
             return Err(Failure::NotFound(why));
         }
         Ok(())

@@ -78,7 +78,7 @@ pub(super) enum Action {
         #[arg(long, value_name = "NAME")]
         user: Option<String>,
     },
-    /// Ends sessions, signing their users out. Asks for confirmation before ending more than one
+    /// Ends sessions, signing their users out. Prompts for confirmation before ending more than one
     ///
     /// Takes effect on all application servers immediately. The application logs who did it and
     /// why.

@@ -272,8 +272,8 @@ impl Author {
 
         if kept < given {
             return Err(Failure::Refused(format!(
-                "--by and --reason are too long: they total {given} characters, but the log keeps \
-                 {kept}"
+                "--by and --reason are too long: they total {given} characters, but only {kept} \
+                 fit in the log"
             )));
         }
         Ok(())

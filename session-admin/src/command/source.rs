@@ -37,8 +37,8 @@ pub(super) struct Replies {
     notice: Option<&'static str>,
 }
 
-const IN_MEMORY: &str = "these sessions are in the application's memory: have it open an admin \
-    socket with `session_admin::AdminServer`, and pass --store app:PATH";
+const IN_MEMORY: &str = "these sessions are in the application's memory: open an admin socket in \
+    the application with `session_admin::AdminServer`, and pass --store app:PATH";
 
 /// The forms that `--store` accepts, for error messages.
 const ACCEPTED: &str = "redis://host, rediss://host, redis-cluster://a,b, redis-sentinel://a,b/name, \

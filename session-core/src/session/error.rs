@@ -14,7 +14,7 @@ pub enum SessionError {
     #[error("the session store failed")]
     Store(#[source] Arc<StoreError>),
     /// The entry does not hold the requested type. The session itself is intact.
-    #[error("the entry {name:?} cannot be deserialized as the requested type")]
+    #[error("the session entry {name:?} cannot be deserialized as the requested type")]
     Decode {
         /// The entry's name.
         name: String,
@@ -22,7 +22,7 @@ pub enum SessionError {
         source: Arc<serde_json::Error>,
     },
     /// The value cannot be written as JSON.
-    #[error("the value for the entry {name:?} cannot be serialized as JSON")]
+    #[error("the value for the session entry {name:?} cannot be serialized as JSON")]
     Encode {
         /// The entry's name.
         name: String,
@@ -49,8 +49,8 @@ pub enum SessionError {
     /// The response is already on its way: it is too late for a change that needs a cookie or waits
     /// for the commit.
     #[error(
-        "the session was already committed with the response headers: in a WebSocket or a stream, \
-         write with `update`"
+        "the session was already committed with the response headers: use `update` to write from a \
+         WebSocket or a stream"
     )]
     Committed,
     /// Other requests kept changing the session, or its cookie was already renewed.
@@ -113,7 +113,7 @@ pub enum SessionError {
     Unproven,
     /// Another request's [refresh](crate::SessionHandle::refresh_once) of the entry has failed, or
     /// the refresh takes too long. The entry is unchanged.
-    #[error("the entry could not be refreshed")]
+    #[error("the session entry could not be refreshed")]
     NotRefreshed,
     /// The application has a bug.
     #[error("{detail}")]

@@ -11,7 +11,7 @@ use crate::time::Timestamp;
 /// The instants of a record that depend on the time at which it was changed.
 ///
 /// The first release let a server correct them by its own clock.
-#[deprecated = "no longer needed: a record's timestamps need no correction"]
+#[deprecated = "record timestamps no longer need to be corrected"]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServerInstants(u16);
 
@@ -83,7 +83,7 @@ impl Record {
 
     /// Moves the instants in `stamped` by `delta` milliseconds.
     #[must_use]
-    #[deprecated = "no longer needed: a record's timestamps need no correction"]
+    #[deprecated = "record timestamps no longer need to be corrected"]
     pub fn shifted(self, stamped: ServerInstants, delta: i64) -> Self {
         let mut bytes = self.as_bytes().to_vec();
         for offset in stamped.offsets() {

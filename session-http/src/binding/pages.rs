@@ -164,8 +164,8 @@ impl Binding {
         if !transport.cookie.can_be_bound() {
             UNFIT.call_once(|| {
                 tracing::error!(
-                    "no session is bound to its device: `with_binding` needs a cookie without \
-                     `Domain` and without `Partitioned`"
+                    "sessions cannot be bound to devices: `with_binding` requires a cookie with \
+                     neither `Domain` nor `Partitioned`"
                 );
             });
             return;

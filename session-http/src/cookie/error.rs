@@ -15,7 +15,7 @@ pub enum InvalidCookie {
     #[error("a cookie named {0:?} must be HttpOnly")]
     PrefixNeedsHttpOnly(String),
     /// The prefix of the name forbids a `Domain` (RFC 6265bis, 4.1.3.2).
-    #[error("a cookie named {0:?} must have no Domain")]
+    #[error("a cookie named {0:?} must not have a Domain")]
     PrefixForbidsDomain(String),
     /// The prefix of the name requires `Path=/` (RFC 6265bis, 4.1.3.2).
     #[error("a cookie named {0:?} must have Path=/")]

@@ -46,8 +46,8 @@ impl SessionCookie {
         if options.partitioned && options.same_site != SameSite::None {
             tracing::warn!(
                 cookie = options.name,
-                "in a page that another site embeds, browsers will drop this cookie: \
-                 `Partitioned` needs `SameSite::None` there"
+                "browsers will drop this cookie in pages embedded by another site: use \
+                 `SameSite::None` with `Partitioned`"
             );
         }
         if options

@@ -265,9 +265,9 @@ impl SameOrigin {
         let host = self.host(head).unwrap_or_default();
         // The client chooses both values, so limit what it can write to the log.
         let short = |text: &str| text.chars().take(100).collect::<String>();
-        let compared = format!("{} with the host {}", short(origin), short(host));
+        let compared = format!("origin {}, host {}", short(origin), short(host));
         match &self.site {
-            Some(site) => format!("{compared} and the site {}", site.origin()),
+            Some(site) => format!("{compared}, site {}", site.origin()),
             None => compared,
         }
     }

@@ -41,11 +41,11 @@ impl OriginVerdict {
             ),
             Self::Refused(CrossOrigin::FetchSite) => (
                 RequestOrigin::Foreign,
-                "the `Sec-Fetch-Site` header indicates a cross-origin request. In the outermost \
-                 session layer's `with_same_origin`, list your other origins with \
+                "the `Sec-Fetch-Site` header indicates a cross-origin request. In \
+                 `with_same_origin` on the outermost session layer, list your other origins with \
                  `SameOrigin::with_origins`, or exempt a provider's callback route with \
-                 `with_exemption`. To sign in there, after a provider's redirect, or from a link \
-                 in an email, use `SignIn::from_any_origin`; on a bridge, leave \
+                 `with_exemption`. To sign in on that route, after a provider's redirect, or from \
+                 a link in an email, use `SignIn::from_any_origin`; on a bridge, leave \
                  `Bridge::with_same_origin_sign_in` off instead",
             ),
             Self::Refused(CrossOrigin::Origin) if head.host().is_none() => (

@@ -105,7 +105,7 @@ impl ErrorPage<'_> {
             ),
             Some(WrongAddress::Development) => (
                 "This site is not set up for this address",
-                "If you run this server, its log says what to change.",
+                "If you run this server, check its log for details.",
             ),
             None => self.words_for_problem(),
         }
@@ -131,7 +131,7 @@ impl ErrorPage<'_> {
                 "You have entered too many incorrect codes. Please sign in again.",
             ),
             "forbidden" => (
-                "You cannot open this page",
+                "You do not have access to this page",
                 "Your account does not have the required permission.",
             ),
             "unknown-user" => (

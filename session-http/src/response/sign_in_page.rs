@@ -336,8 +336,8 @@ impl WayToSignIn {
     /// Returns the page that asks the user to sign in again.
     fn page(&self, problem: Problem, mut response: Response<String>) -> Response<String> {
         let problem = problem.with_detail(
-            "the sign-in page redirected this user back without a new sign-in. With `again=true` \
-             in its query, it must show its form even to users who are signed in",
+            "the sign-in page redirected this user back without a new sign-in. When the query \
+             contains `again=true`, the page must show its form even to signed-in users",
         );
 
         let page = ErrorPage::new(problem, &self.home).with_sign_in(&self.address);

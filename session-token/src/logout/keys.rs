@@ -101,7 +101,7 @@ impl Keys {
             let fetching = home.run(TIMEOUT / 3, async move { fetch().await });
             let document = match tokio::time::timeout(TIMEOUT, fetching).await {
                 Ok(Some(document)) => document,
-                Ok(None) => Err("the request for the keys was interrupted".to_owned()),
+                Ok(None) => Err("the key set request was interrupted".to_owned()),
                 Err(_) => Err(format!("timed out after {TIMEOUT:?}")),
             };
 

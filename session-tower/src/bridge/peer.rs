@@ -259,7 +259,7 @@ macro_rules! version {
                     // After `Session::delete`, the record still has the user who was signed out.
                     if self.is_deleted.load(Relaxed) {
                         tracing::warn!(
-                            "a write was dropped, because its session has ended: call `flush` \
+                            "a write was dropped because the session has ended: call `flush` \
                              instead of `delete` to start a new one"
                         );
                         return Ok(());

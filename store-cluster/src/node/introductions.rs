@@ -121,7 +121,7 @@ impl Node {
             if presence == Presence::Gone {
                 tracing::info!(?peer, ?presence, "node state changed");
             } else {
-                tracing::info!(?peer, "learned of a node from a peer");
+                tracing::info!(?peer, "discovered a node through a peer");
             }
         }
         Ok(())

@@ -154,8 +154,8 @@ impl Node {
             obstacles.push(Obstacle::Seed {
                 seed: caller.to_string(),
                 reason:
-                    "it lists this node as a member, but is not reachable through any seed: add \
-                     it to the seeds or, if it belongs to another cluster, run `sessions forget` \
+                    "it lists this node as a member, but is not reachable through any seed. Add it \
+                     to the seeds or, if it belongs to another cluster, run `sessions forget` \
                      there with this node's name"
                         .to_owned(),
             });

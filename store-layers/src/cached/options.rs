@@ -56,7 +56,7 @@ impl<S: SessionStore> Cached<S> {
         if bound < MIN_BOUND {
             tracing::warn!(
                 ?bound,
-                "the cache's staleness bound is too low: using the minimum of 30 ms"
+                "the cache's maximum staleness is too low: using the minimum of 30 ms"
             );
         }
 

@@ -95,7 +95,8 @@ impl<S: SessionStore> Tier<S> {
 
         result.await.unwrap_or_else(|_| {
             let name = self.source.facts().name;
-            Err(StoreError::new(name, ErrorKind::Unavailable).because("the load was interrupted"))
+            Err(StoreError::new(name, ErrorKind::Unavailable)
+                .because("loading the session was interrupted"))
         })
     }
 

@@ -43,8 +43,8 @@ const NOT_THE_NEWEST: &str = "its sessions are encrypted with a key that this se
 const NOT_ANNOUNCED: &str = "other servers expect a different new key: check the key, or \
     configure them to `accept` it first";
 const LACKS_OLDER: &str = "other servers still accept an older encryption key that this server \
-    does not have: it treats sessions encrypted with that key as corrupt and, with `hide_users`, \
-    cannot sign them out";
+    does not have: this server treats sessions encrypted with that key as corrupt and, with \
+    `hide_users`, cannot end them";
 
 /// The result of the last check.
 #[derive(Debug)]

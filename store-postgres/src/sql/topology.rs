@@ -37,9 +37,9 @@ const SNAPSHOTS: &str = "BEGIN ISOLATION LEVEL READ COMMITTED;
     SELECT current_setting('yb_effective_transaction_isolation_level', true) = 'repeatable read';
     ROLLBACK";
 
-const BOTH_DIRECTIONS: &str = "logical replication both publishes and subscribes to the sessions. \
-    If both sides accept writes, a write on one can undo a sign-out on the other: connect all \
-    application servers to a single writable primary";
+const BOTH_DIRECTIONS: &str = "the session tables are both published and subscribed to in logical \
+    replication. If both sides accept writes, a write on one can undo a sign-out on the other: \
+    connect all application servers to a single writable primary";
 
 const NOT_READ_COMMITTED: &str = "YugabyteDB runs READ COMMITTED as snapshot isolation, so the \
     store's locks do not work, and concurrent sign-ins can exceed the session limit: set the \

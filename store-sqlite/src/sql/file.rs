@@ -68,8 +68,8 @@ pub(crate) fn create_private(path: &Path) {
 
     if options.open(&path).is_ok() {
         tracing::info!(
-            "created the session database {}; if this happens at every start, restarts sign \
-             everybody out: keep its folder on a persistent volume",
+            "created the session database {}; if this happens at every start, each restart signs \
+             everybody out: keep the database's directory on a persistent volume",
             path.display()
         );
     }

@@ -300,8 +300,8 @@ fn has_adoptable_expiry(adopted: &Adopted, adoption: &Adoption) -> bool {
     if left > adoption.lifetime {
         tracing::warn!(
             target: TARGET,
-            "a legacy session was not adopted because it expires too late and could outlive a \
-             sign-out: pass a longer lifetime to `Adoption::new` or `Bridge::adopting`"
+            "a legacy session was not adopted because it expires too far in the future and could \
+             outlive a sign-out: pass a longer lifetime to `Adoption::new` or `Bridge::adopting`"
         );
         return false;
     }
@@ -323,7 +323,7 @@ fn entries_that_fit(
         tracing::warn!(
             target: TARGET,
             left_out,
-            "skipped entries of a legacy session that are too large or whose names are not allowed"
+            "skipped legacy session entries that are too large or have disallowed names"
         );
     }
     entries

@@ -119,7 +119,7 @@ impl Sessions {
         if let Err(error) = announce.await {
             tracing::debug!(
                 %error,
-                "failed to register the legacy session adoption in the store; retrying"
+                "failed to register legacy session adoption in the store; retrying"
             );
         }
     }

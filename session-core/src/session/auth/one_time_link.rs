@@ -265,8 +265,8 @@ impl SessionHandle {
 
         if self.opened().presented.is_safe {
             report(EventKind::LinkRefused(LinkRefusal::SafeMethod), None);
-            let detail = "a `GET` cannot redeem a one-time link, because email scanners open \
-                          links. Call `check_link` on the landing page, and show a form that \
+            let detail = "a `GET` request cannot redeem a one-time link, because email scanners \
+                          open links. Call `check_link` on the landing page, and show a form that \
                           submits a `POST`";
             return Err(SessionError::CrossOrigin { detail });
         }

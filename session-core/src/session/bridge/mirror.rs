@@ -205,7 +205,7 @@ impl Mirror {
         {
             tracing::warn!(
                 target: TARGET,
-                "a session has ended because its expiry was set to a time in the past"
+                "ended a session because its expiry was set to a time in the past"
             );
             let signed_out = Box::pin(self.sign_out()).await;
             self.peer.lock().snapshot = Some(after.into());

@@ -12,9 +12,9 @@ pub(crate) fn tokens_were_left_valid() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "`change_password` or `sign_out_others` was called with an access token, and stolen \
-             copies of that client's tokens still work: call `Tokens::change_password` or \
-             `Tokens::sign_out_others` instead"
+            "`change_password` or `sign_out_others` was called in a request with an access token, \
+             so stolen copies of that client's tokens still work: call `Tokens::change_password` \
+             or `Tokens::sign_out_others` instead"
         );
     });
 }
@@ -72,9 +72,9 @@ pub(crate) fn user_at_is_missing(entry: &str) {
         tracing::warn!(
             target: TARGET,
             entry,
-            "the bridge does not know that this entry identifies the user, so signing out \
-             everywhere will miss this session: call `user_at`, `axum_login` or `actix_identity` \
-             on the bridge"
+            "this session entry appears to identify the user, but the bridge is not configured to \
+             use it, so signing out everywhere will miss this session: call `user_at`, \
+             `axum_login` or `actix_identity` on the bridge"
         );
     });
 }

@@ -159,7 +159,7 @@ impl OutageReport {
                 calls,
             } => tracing::info!(
                 target: TARGET,
-                "the session store has recovered: {calls} calls failed since {since}, over {} s",
+                "the session store has recovered: {calls} calls failed in the {} s since {since}",
                 lasted.as_secs()
             ),
         }

@@ -49,7 +49,7 @@ impl SizeLog {
             %error,
             limit,
             skipped,
-            "rejected an entry that exceeds the session's size limits"
+            "rejected an entry that exceeds the session size limits"
         );
     }
 
@@ -61,7 +61,7 @@ impl SizeLog {
             target: TARGET,
             error = error as &dyn Error,
             skipped,
-            "the store rejected a write that exceeds the session's size limits"
+            "the store rejected a write that exceeds the session size limits"
         );
     }
 
@@ -73,7 +73,7 @@ impl SizeLog {
             target: TARGET,
             step,
             skipped,
-            "dropped entries that exceed the new session's size limits"
+            "dropped entries from a new session because they exceed the size limits"
         );
     }
 }

@@ -156,9 +156,8 @@ impl Sessions {
                 }
                 Loaded::Refused(..) if may_lag => {
                     let error = StoreError::new(facts.name, ErrorKind::Uncertain);
-                    return Err(error.because(
-                        "the parent session's link to this session has not been replicated yet",
-                    ));
+                    return Err(error
+                        .because("the link from the parent session has not been replicated yet"));
                 }
                 Loaded::Refused(..) | Loaded::Gone(_) => break,
             }

@@ -87,9 +87,9 @@ pub fn explain(message: &str) -> Option<String> {
 #[must_use]
 pub fn reissue_advice(message: &str) -> Option<&'static str> {
     // rustls says "peer certificate" of the client's own, too.
-    const VERSION_1: &str = "the server's or the client's certificate is X.509 version 1, but \
-        version 3 is required. Reissue it: write `subjectAltName=DNS:HOSTNAME` to a file, and add \
-        `-extfile FILE` to `openssl x509 -req`";
+    const VERSION_1: &str = "the server or client certificate is X.509 version 1, but version 3 is \
+        required. Reissue it: write `subjectAltName=DNS:HOSTNAME` to a file, and add `-extfile \
+        FILE` to `openssl x509 -req`";
     const AUTHORITY: &str = "the server presented a CA certificate instead of a server \
         certificate. Reissue it: add `-addext basicConstraints=critical,CA:FALSE -addext \
         subjectAltName=DNS:HOSTNAME` to `openssl req -x509`, and use the new certificate as the CA \

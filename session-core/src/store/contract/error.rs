@@ -246,7 +246,7 @@ impl fmt::Display for StoreError {
             ErrorKind::Uncertain => "a node or shard that may hold the session is not responding",
             ErrorKind::Corrupt => "stored data cannot be read",
             ErrorKind::Newer => {
-                "the stored data was written by a newer release, and this one cannot read it"
+                "the stored data was written by a newer release and cannot be read by this one"
             }
             ErrorKind::TooLarge => "the session is too large",
             ErrorKind::Full => "full",

@@ -349,7 +349,7 @@ async fn query_view(
     // It was removed from the cluster, or has not joined it yet.
     if view.slot_map.ranges().is_empty() {
         return Err(unavailable(format!(
-            "the node {address} reports no slot assignments"
+            "the node at {address} reports no slot assignments"
         )));
     }
     Ok(view)

@@ -94,7 +94,7 @@ impl Sentinel {
             Ok(State::Answered(connection, report))
         };
         let answer = Deadline::after(connector.timeout).within(asking).await;
-        let timed_out = || format!("timed out waiting for the sentinel {}", self.address);
+        let timed_out = || format!("timed out waiting for sentinel {}", self.address);
         let answer = answer.unwrap_or_else(|| Err(unavailable(timed_out())));
 
         let mut state = self.state.lock();

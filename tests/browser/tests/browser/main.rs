@@ -137,7 +137,7 @@ async fn the_button_of_a_listed_user_obeys_remember_me() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_browser_on_the_local_network_signs_in_or_the_log_says_why_not() {
     Log::capture_shared();
-    let warning = "a browser will drop the session's cookie";
+    let warning = "a browser will drop the session cookie";
     let warnings = || Log::text().matches(warning).count();
 
     let chromium = Chromium::start().await;

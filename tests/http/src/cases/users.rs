@@ -205,7 +205,7 @@ async fn a_sign_in_page_behind_require_sign_in_is_an_error_and_no_loop(given: Gi
     assert_eq!(response.status(), 500);
     let page = text(response).await;
     for advice in [
-        "behind `require_sign_in` itself",
+        "itself is behind `require_sign_in`",
         "after that layer",
         "before that scope",
     ] {

@@ -70,7 +70,8 @@ impl<D: Database> DatabaseStore<D> {
         if stored != ours {
             return Err(refused().because(format!(
                 "sharding mismatch: other servers that share this store use a different sharding \
-                 key or version. If none of them still does, delete the row with the id {id}"
+                 key or version. If no server still uses that setting, delete the row with the id \
+                 {id}"
             )));
         }
         self.table_sharding
