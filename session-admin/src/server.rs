@@ -93,12 +93,12 @@ impl AdminServer {
         if UnixStream::connect(&path).await.is_ok() {
             return Err(io::Error::new(
                 io::ErrorKind::AddrInUse,
-                format!("another process is already listening at {}", path.display()),
+                format!("another process is already listening on {}", path.display()),
             ));
         }
 
         let listener = bind_private(&path).map_err(|error| {
-            let why = format!("cannot listen at {}: {error}", path.display());
+            let why = format!("cannot listen on {}: {error}", path.display());
             io::Error::new(error.kind(), why)
         })?;
         let task = tokio::spawn(accept(listener, self.0));

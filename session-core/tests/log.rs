@@ -67,7 +67,7 @@ async fn a_sign_out_that_is_given_up_is_reported() {
     store.fail_all(&Verb::ALL, Fault::Refused);
     fail_to_sign_out(&sessions).await;
     sleep(HOUR).await;
-    assert!(Log::take().contains("did not recover in time"));
+    assert!(Log::take().contains("timed out waiting for the store to recover"));
 
     let adoption = Adoption::new(HOUR, async |_| Err("down".into()));
     let legacy = Presented::nothing().with_adoptable(&adoption, [b"old".as_slice()]);
@@ -107,7 +107,10 @@ async fn forged_sign_outs_fill_neither_the_memory_nor_the_log() {
     fail_to_sign_out(&sessions).await;
     sleep(HOUR).await;
     let log = Log::take();
-    assert!(log.contains("in time") && log.ends_with("201\n"), "{log:?}");
+    assert!(
+        log.contains("timed out") && log.ends_with("201\n"),
+        "{log:?}"
+    );
 }
 
 #[tokio::test]

@@ -67,7 +67,7 @@ impl Transport {
             }
             // Our cookie has the same name, path and domain, and so replaces it.
             Err(InvalidCookie::FormerIsPresent) => {}
-            Err(error) => tracing::warn!(%error, "the legacy cookie cannot be removed"),
+            Err(error) => tracing::warn!(%error, "failed to remove the legacy cookie"),
         }
     }
 }

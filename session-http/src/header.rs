@@ -20,7 +20,7 @@ pub struct HeaderCarrier {
 
 /// The error for a text that is not a header name, or that names a header with another meaning.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} cannot be used as the header for session tokens")]
+#[error("invalid session token header {0:?}")]
 pub struct InvalidHeader(String);
 
 /// Shows the message, because `main` prints its error with `Debug`.

@@ -127,7 +127,7 @@ pub(crate) fn of_discarded_writes(cookie: &SessionCookie, reason: DiscardReason)
         tracing::warn!(
             cookie = cookie.name(),
             path,
-            "session writes were discarded, because {reason}"
+            "session writes were discarded because {reason}"
         );
     });
 }
@@ -154,7 +154,7 @@ pub(crate) fn of_implied_csrf_check() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "`SameSite=None` has turned on the CSRF check, which rejected a request. If the \
+            "the CSRF check (enabled by `SameSite=None`) rejected a request. If the \
              request was legitimate, list its origin with `SameOrigin::with_origins`. Set \
              `with_check_on_all_routes(false)` only if the application has its own CSRF check"
         );
@@ -226,7 +226,7 @@ pub(crate) fn of_deployed_development_site(site: &Site) {
     ONCE.call_once(|| {
         tracing::error!(
             site = site.origin(),
-            "requests fail with 500: {DEVELOPMENT_SITE}"
+            "requests are failing with HTTP 500: {DEVELOPMENT_SITE}"
         );
     });
 }
@@ -259,8 +259,8 @@ pub(crate) fn of_unknown_proxy() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "requests come through a proxy, so the log does not show client IP addresses: set the \
-             number of trusted proxies with `with_proxies`"
+            "requests are coming through a proxy, so the log does not show client IP addresses: \
+             set the number of trusted proxies with `with_proxies`"
         );
     });
 }

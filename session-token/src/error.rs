@@ -24,7 +24,7 @@ pub enum TokenError {
     )]
     TooLong(usize),
     /// The entry that was chosen as a claim holds JSON that decoders refuse, such as `1e999`.
-    #[error("the entry {0:?} cannot be used as a claim: it contains JSON that decoders reject")]
+    #[error("invalid claim entry {0:?}: it contains JSON that decoders reject")]
     Claim(String),
     /// The signing key failed.
     #[error("failed to sign the token")]
@@ -139,7 +139,7 @@ impl std::fmt::Debug for InvalidKey {
 #[non_exhaustive]
 pub enum InvalidTokens {
     /// The name belongs to a claim that this crate sets, or has a special meaning for a verifier.
-    #[error("the entry {0:?} cannot be used as a claim: the name is reserved")]
+    #[error("invalid claim entry {0:?}: the name is reserved")]
     Claim(String),
     /// The issuer, the audience or the client is an empty text.
     #[error("the issuer, audience and client must not be empty")]

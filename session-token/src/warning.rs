@@ -42,8 +42,8 @@ pub(crate) fn of_another_key() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "rejected an access token that has this issuer but matches none of this server's \
-             keys. It may be outdated or forged. If clients keep getting 401, use the same token \
+            "rejected an access token: the issuer matches, but none of this server's keys \
+             do. It may be outdated or forged. If clients keep getting 401, use the same token \
              secret and signing key on all servers, and `publish` a new key before signing with \
              it"
         );

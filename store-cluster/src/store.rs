@@ -242,7 +242,7 @@ impl ClusterStore {
             tracing::debug!(
                 seq,
                 ?ack,
-                "a session change was applied locally, but not acknowledged in time"
+                "applied a session change locally, but timed out waiting for acknowledgement"
             );
             unavailable().unknown().because(elapsed)
         })

@@ -287,7 +287,7 @@ impl<S: SessionStore> Scan for Connecting<S> {
         let store = self.store()?;
         let scan = store.abilities().scan.ok_or_else(|| {
             StoreError::new(store.facts().name, ErrorKind::Config)
-                .because("the store cannot list its sessions")
+                .because("the store does not support listing sessions")
         })?;
         scan.scan(after, limit).await
     }

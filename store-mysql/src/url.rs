@@ -56,7 +56,7 @@ fn apply_option(
     value: &str,
 ) -> Result<(MySqlConnectOptions, Option<MySqlSslMode>), &'static str> {
     use MySqlSslMode::{Disabled, Preferred, Required, VerifyCa, VerifyIdentity};
-    const WRONG_MODE: &str = "has an unknown value: use ssl-mode=DISABLED, PREFERRED, REQUIRED, \
+    const WRONG_MODE: &str = "has an invalid value: use ssl-mode=DISABLED, PREFERRED, REQUIRED, \
         VERIFY_CA or VERIFY_IDENTITY";
 
     // `plain` makes a text lowercase, and drops its dashes, underscores and spaces.
@@ -121,8 +121,8 @@ fn apply_option(
         }
         _ => {
             return Err(
-                "is unknown: remove it. Supported options include ssl-mode, ssl-ca, ssl-cert, \
-                 ssl-key, socket, user and password",
+                "is not recognised: remove it. Supported options include ssl-mode, ssl-ca, \
+                 ssl-cert, ssl-key, socket, user and password",
             );
         }
     })

@@ -331,7 +331,7 @@ fn bytes(name: &str, text: &str) -> Result<usize, String> {
 
     // A bare number below 1 MiB has probably lost its unit.
     if unit.is_empty() && bytes < 1 << 20 {
-        tracing::warn!("{name}={text} means {bytes} bytes; add a unit, as in 200MiB");
+        tracing::warn!("{name}={text} is interpreted as {bytes} bytes; add a unit, as in 200MiB");
     }
     Ok(bytes)
 }

@@ -85,7 +85,8 @@ fn parse_duration(text: &str) -> Option<std::time::Duration> {
 
 /// The refusal of a URL that has the timeout under its former name, too.
 #[cfg(any(feature = "cluster", feature = "redis"))]
-pub(crate) const TWO_TIMEOUTS: &str = "the timeout and limit options are synonyms: remove limit";
+pub(crate) const TWO_TIMEOUTS: &str =
+    "the limit option is an alias for timeout, and both are set: remove limit";
 
 /// Leaves out a `timeout` that is meant for the application's own client, with which the store
 /// may share a `DATABASE_URL`. Releases have accepted it, so it cannot be refused.

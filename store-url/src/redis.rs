@@ -35,7 +35,7 @@ fn builder(url: &str) -> Result<RedisStoreBuilder, String> {
     // The store's own error would quote the unknown option, which may be the rest of a password.
     if has_login && url.contains('?') {
         return Err(format!(
-            "the URL has an unknown option, or a ?, ;, & or # that is not percent-encoded: the options are {}",
+            "the URL has an unknown option, or a ?, ;, & or # that is not percent-encoded: valid options are {}",
             OPTIONS.join(", ")
         ));
     }

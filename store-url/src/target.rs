@@ -37,7 +37,7 @@ impl Target {
         let text = text.strip_prefix("jdbc:").unwrap_or(text);
         let Some((scheme, rest)) = text.split_once(':') else {
             return Err(refused(format!(
-                "the URL has no scheme: the accepted forms are {EXPECTED}"
+                "the URL has no scheme: supported formats are {EXPECTED}"
             )));
         };
 
@@ -58,12 +58,12 @@ impl Target {
                 || scheme.contains(['=', '@', ' ']) =>
             {
                 return Err(refused(format!(
-                    "the URL does not start with a scheme: the accepted forms are {EXPECTED}"
+                    "the URL does not start with a scheme: supported formats are {EXPECTED}"
                 )));
             }
             _ => {
                 return Err(refused(format!(
-                    "unknown store scheme {scheme:?}: the accepted forms are {EXPECTED}"
+                    "unknown store scheme {scheme:?}: supported formats are {EXPECTED}"
                 )));
             }
         };

@@ -150,7 +150,7 @@ impl Peers {
 
         if has_edits {
             tracing::warn!(
-                "session changes were discarded, because the response is a 5xx: to store them, \
+                "session changes were discarded because the response status is 5xx: to store them, \
                  set `Bridge::with_edits_after_server_error`"
             );
         }
@@ -187,7 +187,7 @@ fn only_removals(after: Entries, mirror: &Mirror) -> Entries {
     let before = mirror.snapshot();
     if has_inserts(&before, &after) {
         tracing::warn!(
-            "values inserted into the session were discarded, because a middleware returned `Err`"
+            "values inserted into the session were discarded because a middleware returned `Err`"
         );
     }
 

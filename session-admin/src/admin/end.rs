@@ -170,7 +170,7 @@ impl Admin {
             }
             // A store that is full can still end sessions, and then has room.
             Err(error) if error.kind() == ErrorKind::Full => {
-                "the store is full, so adoption of legacy sessions could not be blocked: run the \
+                "the store is full, so legacy session adoption could not be blocked: run the \
                  command again"
             }
             Err(error) => return Err(error.into()),

@@ -81,7 +81,7 @@ impl Admin {
     ) -> Result<u64, Failure> {
         // Unlike `Sessions::all`, the store also lists what no request could open here.
         let Some(scan) = self.sessions.store().abilities().scan else {
-            let why = "the store cannot list its sessions";
+            let why = "the store does not support listing sessions";
             return Err(Failure::Refused(why.to_owned()));
         };
 

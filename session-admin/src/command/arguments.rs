@@ -120,7 +120,7 @@ pub(super) struct End {
     /// The ids of the sessions to end, as shown by `list`
     #[arg(value_name = "ID", value_parser = |text: &str| id(text, "end"))]
     ids: Vec<SessionId>,
-    /// Ends all of this user's sessions, and rejects their sign-ins in progress
+    /// Ends all of this user's sessions, and rejects any sign-in they have in progress
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// Ends all sessions: signed-in ones first, then anonymous ones

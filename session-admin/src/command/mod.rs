@@ -272,7 +272,7 @@ impl Author {
 
         if kept < given {
             return Err(Failure::Refused(format!(
-                "--by and --reason are too long: they total {given} characters, but only {kept} \
+                "--by and --reason are too long: {given} characters in total, but only {kept} \
                  fit in the log"
             )));
         }

@@ -210,11 +210,11 @@ fn not_listening(path: &std::path::Path, error: &std::io::Error) -> Failure {
     let path = path.to_string_lossy();
     if path.contains('@') {
         return Failure::Store(format!(
-            "no application is listening at this path: {error}. A store URL must start with a \
+            "no application is listening on this path: {error}. A store URL must start with a \
              scheme: {ACCEPTED}"
         ));
     }
-    Failure::Store(format!("no application is listening at {path}: {error}"))
+    Failure::Store(format!("no application is listening on {path}: {error}"))
 }
 
 /// Sends the request to an application, and passes its replies on.

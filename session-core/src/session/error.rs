@@ -89,7 +89,7 @@ pub enum SessionError {
     #[error("the sign-in was revoked")]
     Revoked,
     /// The subject has reached its limit of concurrent sessions.
-    #[error("the user has reached the limit of concurrent sessions")]
+    #[error("the user has reached the concurrent session limit")]
     LimitReached,
     /// No sign-in is pending: it took too long, or was cancelled.
     #[error("the sign-in has expired")]
@@ -113,7 +113,7 @@ pub enum SessionError {
     Unproven,
     /// Another request's [refresh](crate::SessionHandle::refresh_once) of the entry has failed, or
     /// the refresh takes too long. The entry is unchanged.
-    #[error("the session entry could not be refreshed")]
+    #[error("failed to refresh the session entry")]
     NotRefreshed,
     /// The application has a bug.
     #[error("{detail}")]

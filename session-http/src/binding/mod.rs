@@ -49,7 +49,7 @@ pub struct Binding {
 #[non_exhaustive]
 pub enum InvalidBinding {
     /// Chromium signs only a few times in nine minutes, and refreshes two minutes early.
-    #[error("the lifetime of a bound cookie must be between 5 minutes and 1 day")]
+    #[error("the bound cookie lifetime must be between 5 minutes and 1 day")]
     Life,
     /// The path is not absolute, or needs escapes.
     #[error("invalid path {0:?}: expected an absolute path such as /session/binding")]

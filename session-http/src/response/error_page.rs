@@ -119,13 +119,13 @@ impl ErrorPage<'_> {
             ),
             "sign-in-again" if self.problem.factor().is_some() => (
                 "Please verify your identity",
-                "To protect your account, this page needs one more verification before you continue.",
+                "To protect your account, complete one more verification step before you continue.",
             ),
             "sign-in-expired" => (
-                "That took too long",
+                "Sign-in timed out",
                 "Your sign-in has expired. Please start again.",
             ),
-            "already-signed-in" => ("You are signed in", "There is nothing more to enter."),
+            "already-signed-in" => ("You are signed in", "No further action is needed."),
             "too-many-attempts" => (
                 "Too many attempts",
                 "You have entered too many incorrect codes. Please sign in again.",
@@ -155,7 +155,7 @@ impl ErrorPage<'_> {
                 "This page was opened by another user, so nothing was changed. Reload the page to continue.",
             ),
             "acting" => (
-                "Only the user can do this",
+                "Not allowed while impersonating",
                 "You are impersonating this user. Return to your own account, or ask the user to do it.",
             ),
             "cross-origin" => (
@@ -163,7 +163,7 @@ impl ErrorPage<'_> {
                 "To protect your account, nothing was changed. Open the page again from our site, and try once more.",
             ),
             "ended" | "superseded" | "conflict" => (
-                "This was not saved",
+                "Your changes were not saved",
                 "You signed in or out in the meantime, or made another change. Reload the page, and try again.",
             ),
             "limit-reached" => (
@@ -171,8 +171,8 @@ impl ErrorPage<'_> {
                 "Sign out on one of them, then sign in here.",
             ),
             "name" => (
-                "Something is missing",
-                "A field is empty or too long. Go back, and check what you entered.",
+                "Please check your input",
+                "A field is empty or too long. Go back and correct it.",
             ),
             "too-large" => (
                 "This is too large to save",

@@ -142,7 +142,7 @@ impl IdentityProvider {
             // After a suspend, a good token can seem to come from the future.
             Err(refusal) if refusal.may_be_new_key || synced.is_err() => {
                 let reason = refusal.reason;
-                tracing::warn!(issuer = %self.issuer, %reason, "could not verify a logout token");
+                tracing::warn!(issuer = %self.issuer, %reason, "failed to verify a logout token");
                 FormAnswer::unavailable(FETCH_INTERVAL)
             }
             Err(refusal) => self.refuse(&refusal.reason),

@@ -63,7 +63,7 @@ pub(super) async fn run(mesh: &Arc<Mesh>, mut listener: Listener, handler: &Arc<
                 Ok(None) => {}
                 Err(_) => {
                     mesh.counters.count_unverified_peer();
-                    let reason = "it did not complete the handshake in time";
+                    let reason = "the handshake timed out";
                     mesh.refusal_log.log(addr, reason);
                 }
             }

@@ -135,11 +135,11 @@ pub(crate) enum Unusable {
     /// Without the parser's error, which quotes the file.
     #[error("the {0} is not valid PEM: check its line breaks and its encoding")]
     Pem(&'static str),
-    #[error("the certificates cannot be used")]
+    #[error("invalid TLS certificate or key")]
     Tls(#[source] rustls::Error),
-    #[error("the certificates cannot be used: {0}: {1}")]
+    #[error("invalid TLS certificate or key: {0}: {1}")]
     NeedsReissue(rustls::Error, &'static str),
-    #[error("the CA certificate cannot be used")]
+    #[error("invalid CA certificate")]
     Authority(#[from] rustls::server::VerifierBuilderError),
 }
 

@@ -218,7 +218,7 @@ enum ConnectError {
     /// The TCP connection was established, and failed during TLS or the handshake.
     #[error("{0}")]
     Io(#[from] io::Error),
-    #[error("the node did not respond in time")]
+    #[error("timed out waiting for the node to respond")]
     Timeout(#[from] tokio::time::error::Elapsed),
     #[error("the peer rejected the handshake: {0}")]
     RefusedByPeer(Refusal),

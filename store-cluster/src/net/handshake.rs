@@ -74,7 +74,7 @@ pub(crate) enum Refusal {
     Malformed,
     #[error("the nodes belong to different clusters")]
     Cluster,
-    #[error("the nodes have no protocol version in common")]
+    #[error("the nodes have no common protocol version")]
     Version,
     #[error("its clock differs by more than `max_skew`")]
     Clock,

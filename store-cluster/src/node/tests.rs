@@ -197,9 +197,11 @@ async fn a_seed_that_accepts_connections_and_never_answers_is_named_and_can_be_l
 
     let says_so = || {
         let obstacles = waits.obstacles();
-        obstacles
-            .iter()
-            .any(|obstacle| obstacle.to_string().contains("did not respond in time"))
+        obstacles.iter().any(|obstacle| {
+            obstacle
+                .to_string()
+                .contains("timed out waiting for the node")
+        })
     };
     eventually(says_so, "it says for whom it waits").await;
     assert!(!waits.is_ready());

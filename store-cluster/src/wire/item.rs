@@ -291,7 +291,7 @@ fn read_header(reader: &mut Reader<'_>) -> Result<SessionHeader, WireError> {
 fn read_subject(reader: &mut Reader<'_>) -> Result<Subject, WireError> {
     let text = reader.text()?;
     if text.len() > MAX_NAME_BYTES {
-        return Err(WireError::Invalid("a subject that is too long"));
+        return Err(WireError::Invalid("an oversized subject"));
     }
     Subject::new(text).map_err(|_| WireError::Invalid("an invalid subject"))
 }

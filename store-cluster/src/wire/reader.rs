@@ -13,7 +13,7 @@ const MAX_SEQ: u64 = 1 << 62;
 pub(crate) enum WireError {
     #[error("the frame is truncated")]
     Truncated,
-    #[error("a frame of {0} bytes is too long")]
+    #[error("the frame is too large ({0} bytes)")]
     TooLong(usize),
     #[error("the frame contains {0}")]
     Invalid(&'static str),

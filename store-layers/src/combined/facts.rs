@@ -48,7 +48,7 @@ impl CombinedFacts {
     /// Warns of stores that the layer would have refused if they had been open.
     pub(crate) fn warning(&self) -> Option<String> {
         self.shardings_differ.then(|| {
-            format!("{SHARDINGS_DIFFER}, so some of them will reject sign-ins or one-time links")
+            format!("{SHARDINGS_DIFFER}, so some stores will reject sign-ins or one-time links")
         })
     }
 }

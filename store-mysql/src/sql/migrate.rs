@@ -123,8 +123,8 @@ pub(crate) async fn check(
         "the server is read-only: connect to the primary".to_owned()
     } else if packet < PACKET {
         format!(
-            "the server's max_allowed_packet is {packet}, but a session may need {PACKET} bytes: \
-             increase it"
+            "the server's max_allowed_packet is {packet}, but a session can require up to \
+             {PACKET} bytes: increase it"
         )
     } else if has_statement_binlog(call).await? {
         STATEMENT_BINLOG.to_owned()

@@ -121,7 +121,7 @@ where
 pub(crate) fn id(bytes: &[u8]) -> Result<SessionId, StoreError> {
     let bytes = bytes
         .try_into()
-        .map_err(|_| corrupt("an id is not 16 bytes long"))?;
+        .map_err(|_| corrupt("invalid id length: expected 16 bytes"))?;
     Ok(SessionId::from_bytes(bytes))
 }
 

@@ -172,7 +172,9 @@ fn meaning<'a>(
         ("host" | "hostaddr", _) if value.contains(',') && !value.starts_with('/') => {
             return Err("lists multiple hosts, which is not supported: specify only the primary");
         }
-        ("port", _) if value.parse::<u16>().is_err() => return Err("must be a number up to 65535"),
+        ("port", _) if value.parse::<u16>().is_err() => {
+            return Err("must be a number from 0 to 65535");
+        }
         ("host", _) => (Some("host"), None),
         ("hostaddr", _) => (Some("hostaddr"), None),
         ("port", _) => (Some("port"), None),

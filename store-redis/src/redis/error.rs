@@ -103,8 +103,8 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
     }
 
     if detail.contains("not allowed from script") {
-        let why = "the service does not allow a required command in scripts (ElastiCache \
-            Serverless may do this)";
+        let why = "the service does not allow a required command in scripts (this can happen on \
+            ElastiCache Serverless)";
         let error = config(format!("{why}: {error}"));
         return Failure::Final(if writes { error.unknown() } else { error });
     }

@@ -68,8 +68,8 @@ pub(crate) fn create_private(path: &Path) {
 
     if options.open(&path).is_ok() {
         tracing::info!(
-            "created the session database {}; if this happens at every start, each restart signs \
-             everybody out: keep the database's directory on a persistent volume",
+            "created the session database {}; if this happens on every startup, each restart \
+             signs out all users: keep the database's directory on a persistent volume",
             path.display()
         );
     }
@@ -139,9 +139,9 @@ struct OpenFile {
 /// The suffix of each file's name, and the error if the file is gone.
 const FILES: [(&str, &str); 3] = [("", LOST_FILE), ("-wal", LOST_LOG), ("-shm", LOST_LOG)];
 
-const LOST_FILE: &str = "the database file was deleted or replaced: put it back. To use a different \
-    file, stop the application, delete the old log (-wal and -shm), which would corrupt that file, \
-    and restart";
+const LOST_FILE: &str = "the database file was deleted or replaced: restore the original. To use \
+    a different file, stop the application, delete the old -wal and -shm files, and restart. If \
+    left in place, they would corrupt the new file";
 
 const LOST_LOG: &str = "the database's write-ahead log (-wal) or its index (-shm) was deleted or \
     replaced, so recent changes may be lost: stop all processes that use the database, run `PRAGMA \

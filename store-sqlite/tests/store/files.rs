@@ -190,7 +190,10 @@ async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
         let error = store.load(id, Freshness::Source).await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
         // A mere restart would apply the old log to a restored file.
-        assert!(error.in_words().contains("delete the old log"), "{error:?}");
+        assert!(
+            error.in_words().contains("delete the old -wal"),
+            "{error:?}"
+        );
     }
     std::fs::rename(&aside, file.path()).unwrap();
     assert!(live(&store, id).await.is_some());

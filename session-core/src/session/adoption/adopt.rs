@@ -323,7 +323,7 @@ fn entries_that_fit(
         tracing::warn!(
             target: TARGET,
             left_out,
-            "skipped legacy session entries that are too large or have disallowed names"
+            "skipped legacy session entries that are too large or have invalid names"
         );
     }
     entries

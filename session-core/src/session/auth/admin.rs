@@ -280,7 +280,7 @@ impl Sessions {
         let store = self.store();
         store.abilities().scan.ok_or_else(|| {
             StoreError::new(store.facts().name, ErrorKind::Config)
-                .because("the store cannot list its sessions")
+                .because("the store does not support listing sessions")
         })
     }
 }

@@ -120,7 +120,7 @@ impl Retry {
             };
             return;
         }
-        self.failure = Some("the store did not recover in time");
+        self.failure = Some("timed out waiting for the store to recover");
     }
 
     fn sessions(&self) -> Option<Sessions> {

@@ -183,7 +183,7 @@ impl Sessions {
 
         if !is_whole {
             let error = StoreError::new(self.store().facts().name, ErrorKind::Corrupt);
-            return Err(error.because("the index of identity provider sessions is corrupt"));
+            return Err(error.because("the identity provider session index is corrupt"));
         }
         noted.map(|()| ended)
     }

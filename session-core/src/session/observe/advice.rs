@@ -33,7 +33,7 @@ pub(crate) fn reuse_may_be_a_lost_response() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         tracing::warn!(
-            "ending a session because a refresh token was reused before its successor was ever \
+            "ending a session because a refresh token was reused before its replacement was ever \
              used: either the token was stolen or a response was lost. \
              `TokensBuilder::allow_lost_responses` keeps such clients signed in, but then theft \
              is only detected at the owner's next refresh"

@@ -155,7 +155,7 @@ pub(crate) async fn with_timeout<T>(
 ) -> Result<T, StoreError> {
     let late = |_| {
         let error = StoreError::new(sessions.store().facts().name, ErrorKind::Unavailable);
-        error.because("no reply within two seconds")
+        error.because("timed out: no reply within 2 s")
     };
     tokio::time::timeout(TIMEOUT, call).await.map_err(late)?
 }

@@ -182,7 +182,7 @@ impl Sessions {
         match with_timeout(scan.estimate(0..=u16::MAX), self).await {
             Ok(estimate) => estimate,
             Err(error) => {
-                tracing::debug!(%error, "failed to estimate the number of sessions");
+                tracing::debug!(%error, "failed to estimate the session count");
                 None
             }
         }

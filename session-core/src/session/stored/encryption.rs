@@ -48,7 +48,7 @@ impl Sessions {
     pub(crate) async fn refuse_encrypted(&self) -> StoreError {
         match self.check_encryption().await {
             Ok(Hidden::Nothing) => StoreError::new(self.store().facts().name, ErrorKind::Corrupt)
-                .because("the session was encrypted with a key that is no longer in use"),
+                .because("the session's encryption key is no longer in use"),
             Ok(Hidden::Values | Hidden::Users) => self.no_key(),
             Err(error) => error,
         }

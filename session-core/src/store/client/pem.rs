@@ -60,7 +60,7 @@ pub fn read_option(options: &[(String, String)], name: &str) -> Result<Option<Ve
 #[must_use]
 pub fn explain(message: &str) -> Option<String> {
     const UNTRUSTED: &str = "the server's certificate is not signed by a trusted CA. For a public \
-        CA, install the ca-certificates package, which slim container images omit. For a private \
+        CA, install the ca-certificates package (slim container images omit it). For a private \
         CA, pass its PEM certificate as the CA file";
 
     let shown = redact_pem(message);

@@ -131,7 +131,7 @@ pub fn obey_options<M: Copy>(
     let is_turned_off = modes.iter().any(|(mode, _)| rank(*mode) == 0);
     match modes.into_iter().max_by_key(|(mode, _)| rank(*mode)) {
         Some((mode, name)) if is_turned_off && rank(mode) > 0 => Err(format!(
-            "URL option {name:?} enables TLS, but another option turns it off: remove one of them"
+            "URL option {name:?} enables TLS, but another option disables it: remove one of them"
         )),
         strictest => Ok(strictest.map(|(mode, _)| mode)),
     }

@@ -298,7 +298,7 @@ pub fn skip_corrupt<T>(
                 target: LOG_TARGET,
                 session = %id,
                 error,
-                "skipping an unreadable session in a listing"
+                "skipping an unreadable session while listing sessions"
             );
             Ok(None)
         }

@@ -117,7 +117,7 @@ pub(crate) async fn insert_within<T: Metadata>(
 /// The error of an insert that a removal has overtaken.
 pub(crate) fn overtaken(store: &dyn SessionStore) -> StoreError {
     StoreError::new(store.facts().name, ErrorKind::Unavailable)
-        .because("the metadata was deleted by a concurrent call during the write")
+        .because("the metadata was deleted concurrently during the write")
 }
 
 /// A record that no cookie opens, and that lives for `life`.

@@ -110,7 +110,13 @@ async fn a_node_does_not_start_with_a_certificate_that_the_others_would_refuse()
     let certificate = authority.credentials("another");
     let name = "shop".try_into().unwrap();
     let refused = crate::net::Reloading::new(certificate, name).await;
-    assert!(refused.err().unwrap().to_string().contains("certificates"));
+    assert!(
+        refused
+            .err()
+            .unwrap()
+            .to_string()
+            .contains("invalid TLS certificate")
+    );
 }
 
 #[tokio::test]

@@ -270,7 +270,7 @@ impl Connector {
         connecting: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
         let connected = timeout(self.timeout, connecting).await;
-        match connected.unwrap_or_else(|_| Err(unavailable("timed out connecting"))) {
+        match connected.unwrap_or_else(|_| Err(unavailable("the connection attempt timed out"))) {
             // Sentinels and clusters lead to servers that the URL does not name.
             Err(error) if !self.in_use.has_begun() => Err(error.at_server(address)),
             connected => connected,

@@ -73,7 +73,7 @@ impl InUse {
         match &warning {
             Some(warning) if has_changed => tracing::error!(%server, "{warning}"),
             None if has_changed => {
-                tracing::info!(%server, "the server's maxmemory-policy is acceptable again");
+                tracing::info!(%server, "the server's maxmemory-policy is back to an allowed value");
             }
             _ => {}
         }

@@ -287,9 +287,7 @@ impl Survey {
         match choose(&self.known, &self.views, self.seed_count) {
             Some(choice) => Ok(choice.view.clone()),
             None if self.views.is_empty() => Err(self.failure),
-            None => Err(unavailable(
-                "some of the addresses belong to another cluster",
-            )),
+            None => Err(unavailable("some node addresses belong to another cluster")),
         }
     }
 

@@ -127,7 +127,7 @@ impl Sentinels {
         match self.elect(last).await {
             Election::Master(master) => Ok(master),
             Election::Disputed(disagreement) => Err(unavailable(disagreement)),
-            Election::NoAnswer => Err(unavailable("no sentinel is responding")),
+            Election::NoAnswer => Err(unavailable("no response from any sentinel")),
         }
     }
 

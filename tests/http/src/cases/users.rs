@@ -179,7 +179,7 @@ async fn a_sign_in_that_took_too_long_says_so(given: Given) {
         assert_eq!(guess().await.status(), expected);
     }
     world.pass(11 * 60);
-    assert!(text(guess().await).await.contains("That took too long"));
+    assert!(text(guess().await).await.contains("Sign-in timed out"));
 }
 
 async fn a_user_whom_a_handler_signs_out_is_sent_to_sign_in(given: Given) {

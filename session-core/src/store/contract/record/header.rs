@@ -58,7 +58,7 @@ impl Header {
         // The version comes first, because it determines what the other bytes mean.
         layout::check_version(bytes)?;
         if usize::from(layout::u8_at(bytes, at::SLOTS)) > layout::MAX_SLOTS {
-            return Err(Corrupt("more than four secrets"));
+            return Err(Corrupt("too many secrets (max 4)"));
         }
         let flags = layout::u8_at(bytes, at::FLAGS);
         if flags & !(layout::OWNER | layout::PREDECESSOR) != 0 || layout::u8_at(bytes, 3) != 0 {

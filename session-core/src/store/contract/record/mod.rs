@@ -71,7 +71,7 @@ impl Record {
     /// secrets.
     pub fn from_parts(header: &Header, entries_block: &[u8]) -> Result<Self, Corrupt> {
         if header.slots.len() > layout::MAX_SLOTS {
-            return Err(Corrupt("more than four secrets"));
+            return Err(Corrupt("too many secrets (max 4)"));
         }
         Entries::checked(entries_block)?;
 
@@ -101,7 +101,7 @@ impl Record {
     /// ```
     pub fn from_entries(header: &Header, entries: &[(&str, &str)]) -> Result<Self, Corrupt> {
         if header.slots.len() > layout::MAX_SLOTS {
-            return Err(Corrupt("more than four secrets"));
+            return Err(Corrupt("too many secrets (max 4)"));
         }
 
         let record = Self::build(header, entries);
@@ -340,7 +340,7 @@ impl Record {
     /// [`Corrupt`] if they do not belong to a valid record.
     pub fn summary_of_parts(header: &Header, entries: &[u8]) -> Result<Option<Self>, Corrupt> {
         if header.slots.len() > layout::MAX_SLOTS {
-            return Err(Corrupt("more than four secrets"));
+            return Err(Corrupt("too many secrets (max 4)"));
         }
         summary(&header.to_bytes(), entries)
     }
