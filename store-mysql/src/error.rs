@@ -18,8 +18,8 @@ pub(crate) const TAKES_NO_WRITES: [u16; 4] = [1290, 1792, 1836, 1047];
 pub(crate) const STATEMENT_BINLOG: &str =
     "the server's binlog_format is STATEMENT: set it to ROW or MIXED";
 
-const NO_TABLES: &str = "create the tables with `sessions migrate` or `migrate`. If they already \
-    exist, set `table_prefix` on the builder or, with store-url, in the URL";
+const NO_TABLES: &str = "to create the tables, run `sessions migrate` or call `migrate`. If they \
+    already exist, set `table_prefix` on the builder (or in the URL, with store-url)";
 
 const MISROUTED: &str = "ProxySQL routes the store's reads and writes to different hostgroups: \
     add a query rule that sends all statements from the store's user to the writer";

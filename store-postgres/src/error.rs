@@ -16,9 +16,9 @@ pub(crate) const POOLER_ADVICE: &str = "the connection pooler does not support p
     statements: use PgBouncer 1.21 or newer with `max_prepared_statements` above 0, or the \
     pooler's session mode (Supabase: port 5432)";
 
-const NO_TABLES: &str = "create the tables with `sessions migrate` or `migrate`. If they already \
-    exist, set `schema` and `table_prefix` on the builder or, with store-url, in the URL \
-    (?schema=NAME)";
+const NO_TABLES: &str = "to create the tables, run `sessions migrate` or call `migrate`. If they \
+    already exist, set `schema` and `table_prefix` on the builder (or in the URL, with store-url: \
+    ?schema=NAME)";
 
 /// The code for a missing privilege, also that to connect.
 const DENIED: &str = "42501";

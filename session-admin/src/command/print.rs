@@ -94,10 +94,10 @@ fn details(session: &SessionView) -> String {
     let mut lines = vec![
         format!("id         {}", session.id),
         format!("user       {}", user(session)),
-        format!("began      {}", session.created_at),
+        format!("created    {}", session.created_at),
         format!("last used  {}", session.last_seen_at),
         format!("expires    {}", session.expires_at),
-        format!("holds      {} bytes", session.bytes),
+        format!("size       {} bytes", session.bytes),
     ];
 
     for (name, value) in &session.labels {

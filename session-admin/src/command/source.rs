@@ -68,7 +68,7 @@ pub(super) fn check(url: &str) -> Result<(), Failure> {
     }
 
     Err(Failure::Refused(format!(
-        "the store URL has a missing or unknown scheme. The accepted forms are {ACCEPTED}"
+        "the store URL has a missing or unknown scheme: supported formats are {ACCEPTED}"
     )))
 }
 

@@ -38,8 +38,8 @@ const REFUSED: Duration = Duration::from_secs(1);
 const SAMPLE: usize = 64;
 
 const NOT_THE_NEWEST: &str = "its sessions are encrypted with a key that this server does not \
-    have: check the key, or `accept` the other one. If that key is lost, run `sessions end --all` \
-    on the store or, with keyed sharding, empty the store";
+    have: check the key, or add the other one with `accept`. If that key is lost, run \
+    `sessions end --all` on the store or, with keyed sharding, empty the store";
 const NOT_ANNOUNCED: &str = "other servers expect a different new key: check the key, or \
     configure them to `accept` it first";
 const LACKS_OLDER: &str = "other servers still accept an older encryption key that this server \
