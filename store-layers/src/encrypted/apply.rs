@@ -19,16 +19,16 @@ const MAX_ATTEMPTS: usize = 64;
 const MAX_SESSION_BYTES: usize = 1 << 30;
 
 impl<S: SessionStore> Encrypted<S> {
-    /// Encrypts the session of a sign-in. One that is too large gets an entry that the store
-    /// refuses: the contract puts `Revoked`, `Exists` and `LimitReached` first, and only the store
-    /// knows whether they apply.
-    pub(super) fn sealed_sign_in(
+    /// Encrypts a new session. One that is too large gets an entry that the store refuses: the
+    /// contract puts `Revoked`, `Exists` and `LimitReached` first, and only the store knows whether
+    /// they apply.
+    pub(super) fn sealed_new(
         &self,
         id: SessionId,
         record: &NewRecord,
-        subject: &Subject,
+        subject: Option<&Subject>,
     ) -> NewRecord {
-        let sealed = self.cipher().seal_new(id, record, Some(subject));
+        let sealed = self.cipher().seal_new(id, record, subject);
         match record.check(&self.facts().bounds) {
             Ok(()) => sealed,
             Err(_) => sealed.with_entries(self.too_long()),

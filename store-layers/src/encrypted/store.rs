@@ -200,9 +200,7 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
 
     async fn create(&self, id: SessionId, record: &NewRecord) -> Result<CreateOutcome, StoreError> {
         self.require_key().await?;
-        self.facts().check_size(record)?;
-
-        let sealed = self.cipher().seal_new(id, record, None);
+        let sealed = self.sealed_new(id, record, None);
         Ok(match self.0.source.create(id, &sealed).await? {
             CreateOutcome::Created(record) => {
                 let opened = self.opened(id, &record);
@@ -268,7 +266,7 @@ impl<S: SessionStore> SessionStore for Encrypted<S> {
 
         let subject = ticket.subject();
         let ticket = ticket.named(self.cipher().stored_name(subject));
-        let sealed = self.sealed_sign_in(id, record, subject);
+        let sealed = self.sealed_new(id, record, Some(subject));
         let outcome = self.0.source.sign_in(&ticket, id, &sealed, limit).await?;
 
         Ok(match outcome {

@@ -4,12 +4,11 @@
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;
 use session_core::store::metadata::NOTICES;
-use session_core::store::record::{EntryName, SessionSecret};
+use session_core::store::record::EntryName;
 use session_core::store::{
-    Bounds, Change, Freshness, LoadOutcome, NewRecord, Record, SessionId, SessionStore, Shard,
-    Subject,
+    Bounds, Change, Freshness, LoadOutcome, Record, SessionId, SessionStore, Subject,
 };
-use session_core::{ErrorKind, JsonText, ProviderSession, Sessions, SignIn, Timeouts};
+use session_core::{ErrorKind, JsonText, ProviderSession, Sessions, SignIn};
 use store_layers::{Draining, Encrypted, EncryptedBuilder, EncryptionKey};
 use store_memory::MemoryStore;
 
@@ -350,32 +349,19 @@ fn a_key_is_read_however_it_was_saved() {
     assert!(pattern.to_string().contains("random"));
 }
 
-/// Stores a new session that is too large for the `small` store, in the default one that replaces
+/// Saves a new session that is too large for the `small` store, in the default one that replaces
 /// it. Returns the records that this leaves there.
-async fn records_after_an_oversized_write(
-    small: Bounds,
-    user: Option<&str>,
-) -> Vec<(SessionId, Record)> {
+async fn records_after_an_oversized_write(small: Bounds) -> Vec<(SessionId, Record)> {
     let large = MemoryStore::new();
     let small = MemoryStore::builder().bounds(small).build();
     let draining = Draining::new(large.clone(), small).unwrap();
     draining.switch();
 
-    let store = Encrypted::builder(draining, key(OLD)).build();
-    let name = EntryName::new("addresses").unwrap();
-    let addresses = JsonText::encode(&"12 Main Street".repeat(5_000)).unwrap();
-    let new = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default())
-        .with_entries([(name, addresses)]);
-
-    if let Some(user) = user {
-        let user = Subject::new(user).unwrap();
-        let id = SessionId::generate(store.facts().sharding.shard_of(&user));
-        let ticket = store.ticket(&user).await.unwrap();
-        let _ = store.sign_in(&ticket, id, &new, None).await;
-    } else {
-        let id = SessionId::generate(Shard::random());
-        store.create(id, &new).await.unwrap_err();
-    }
+    let sessions = Sessions::new(Encrypted::builder(draining, key(OLD)).build());
+    let session = sessions.open(Presented::nothing());
+    let addresses = "12 Main Street".repeat(2_500);
+    session.insert("addresses", &addresses).await.unwrap();
+    session.save().await.unwrap_err();
 
     let scan = large.abilities().scan.unwrap();
     let mut records = scan.scan(None, 100).await.unwrap();
@@ -384,22 +370,38 @@ async fn records_after_an_oversized_write(
 }
 
 #[tokio::test]
+async fn an_oversized_change_is_refused_even_if_its_store_has_larger_bounds() {
+    let bounds = Bounds {
+        value_bytes: 64 << 10,
+        ..Bounds::default()
+    };
+    let small = MemoryStore::builder().bounds(bounds).build();
+    let draining = Draining::new(MemoryStore::new(), small).unwrap();
+    draining.switch();
+
+    let sessions = Sessions::new(Encrypted::builder(draining, key(OLD)).build());
+    let session = sessions.open(Presented::nothing());
+    session.insert("language", &"de").await.unwrap();
+    session.save().await.unwrap();
+    let id = session.id().await.unwrap().unwrap();
+
+    let text = JsonText::encode(&"x".repeat(bounds.value_bytes)).unwrap();
+    let change = Change::new().set(EntryName::new("notes").unwrap(), text);
+    let refused = sessions.store().apply(id, &change, None).await;
+    assert_eq!(refused.unwrap_err().kind(), ErrorKind::TooLarge);
+}
+
+#[tokio::test]
 async fn stores_with_unequal_bounds_get_no_plain_text() {
     let mut small = Bounds {
         session_bytes: 64 << 10,
         ..Bounds::default()
     };
-    for user in [None, Some("alice")] {
-        let records = records_after_an_oversized_write(small, user).await;
-        assert!(records.is_empty());
-    }
+    assert!(records_after_an_oversized_write(small).await.is_empty());
 
+    // Now the larger store accepts the write that it is meant to refuse.
     small.value_bytes = small.session_bytes;
-    let records = records_after_an_oversized_write(small, None).await;
-    assert!(records.is_empty());
-
-    // Now the larger store accepts the sign-in that it is meant to refuse.
-    for (_, record) in records_after_an_oversized_write(small, Some("alice")).await {
+    for (_, record) in records_after_an_oversized_write(small).await {
         assert!(!String::from_utf8_lossy(record.as_bytes()).contains("Main Street"));
     }
 }
