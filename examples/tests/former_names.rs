@@ -13,6 +13,7 @@ use store_postgres::PostgresStore;
 use store_redis::RedisStore;
 use store_sqlite::SqliteStore;
 
+const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 const TIME: Duration = Duration::from_secs(321);
 
 /// Asserts that both setters change a builder, and in the same way.
@@ -74,7 +75,7 @@ fn former_setters_set_the_same() {
 
     let sessions = Sessions::new(store);
     let tokens = || {
-        let secret = Secret::parse(&"0123456789abcdef".repeat(4)).unwrap();
+        let secret = Secret::parse(SECRET).unwrap();
         Tokens::builder(sessions.clone(), "https://api.example.com", secret)
     };
     assert_same(
