@@ -26,17 +26,19 @@ pub(super) fn statement(names: &Names, rows: &[Swap]) -> Result<Statement, Failu
     };
 
     let id: fn(&Swap) -> &[u8] = |row| &row.id;
-    let new_data = [id, |row| &row.data];
-    let is_current = [id, id, |row| &row.beginning];
+    let data = [id, |row| &row.data];
+    let beginning = [id, |row| &row.beginning];
     let before = rows.iter().map(|row| row.before).min();
 
+    // The values, in the order of the template.
     let mut statement = sqlx::query(AssertSqlSafe(names.text(&template(size))));
-    statement = bind_lists(statement, &new_data).bind(before);
-    statement = bind_lists(statement, &is_current);
+    statement = bind_lists(statement, &data);
     if size > 1 {
-        statement = bind_lists(statement, &is_current).bind(u64::try_from(rows.len())?);
+        statement = bind_lists(statement, &beginning);
+        statement = bind_lists(statement, &[id]).bind(u64::try_from(rows.len())?);
     }
-    Ok(statement)
+    statement = bind_lists(statement, &[id]);
+    Ok(bind_lists(statement, &beginning).bind(before))
 }
 
 /// The text of the statement, with `size` values in each list.
@@ -45,23 +47,25 @@ fn template(size: usize) -> String {
     // the data differ after every change, so they show whether the caller's copy is current.
     let all = list(iter::repeat_n("?", size));
     let value = format!("ELT(FIELD(id, {all}), {all})");
-    let is_current = format!("id IN ({all}) AND LEFT(data, 64) = {value}");
+    let is_current = format!("LEFT(data, 64) = {value}");
 
-    let update = format!(
-        "UPDATE {{records}} FORCE INDEX (PRIMARY) SET data = {value}
-        WHERE {{time}} < ? AND NOT {{read_only}} AND {is_current}"
-    );
+    let update = format!("UPDATE {{records}} FORCE INDEX (PRIMARY) SET data = {value}");
+    let may_change =
+        format!("id IN ({all}) AND {is_current} AND {{time}} < ? AND NOT {{read_only}}");
     if size == 1 {
-        return update;
+        return format!("{update} WHERE {may_change}");
     }
 
-    // The server says how many rows it changed, but not which. So it first locks and counts the
-    // current ones, and changes none unless all are. MySQL lets an `UPDATE` read its own table
-    // only in a derived one, and `sql_safe_updates` would refuse a join.
+    // The server says how many rows it changed, but not which. So it counts the current ones, and
+    // changes none unless all are. MySQL lets an `UPDATE` read its own table only in a derived
+    // one, and `sql_safe_updates` would refuse a join.
+    //
+    // The count comes first, and keeps outdated rows locked too. Otherwise the server would release
+    // such a row, and come back for it while it holds a later one, which deadlocks.
     format!(
-        "{update} AND (SELECT n FROM (
-            SELECT COUNT(*) AS n FROM {{records}} FORCE INDEX (PRIMARY)
-            WHERE {is_current} FOR UPDATE
-        ) AS locked) = ?"
+        "{update} WHERE (SELECT n FROM (
+            SELECT SUM({is_current}) AS n FROM {{records}} FORCE INDEX (PRIMARY)
+            WHERE id IN ({all}) FOR UPDATE
+        ) AS locked) = ? AND {may_change}"
     )
 }
