@@ -178,9 +178,13 @@ fn is_closed(error: &sqlx::Error) -> bool {
 
 /// Returns whether the server has refused a write, and so has not committed it.
 pub(crate) fn is_write_refused(error: &sqlx::Error) -> bool {
-    // The table is full (1114).
-    let is_refused = |number| number == 1114 || TAKES_NO_WRITES.contains(&number);
-    lacks_privilege(error) || number(error).is_some_and(is_refused)
+    let takes_no_writes = number(error).is_some_and(|number| TAKES_NO_WRITES.contains(&number));
+    takes_no_writes || lacks_privilege(error) || is_full(error)
+}
+
+/// Returns whether a table is full.
+pub(crate) fn is_full(error: &sqlx::Error) -> bool {
+    number(error) == Some(1114)
 }
 
 /// Returns whether access is denied to the database (1044), a table (1142) or a column (1143).
