@@ -40,11 +40,15 @@ fn usage_errors_say_how_to_correct_them() {
         ("sqlite:a.db", &["end"], "--user <NAME>|--all"),
         ("sqlite:a.db", &["end", "alice"], "sessions end --user"),
         ("sqlite:a.db", &["show", "alice"], "sessions list --user"),
-        ("sqlite:a.db", &["end", "--all", "--by", &long], "keeps 200"),
+        (
+            "sqlite:a.db",
+            &["end", "--all", "--by", &long],
+            "only 200 fit",
+        ),
         (
             "sqlite:a.db",
             &["end", "--all", "--reason", &long],
-            "keeps 200",
+            "only 200 fit",
         ),
     ] {
         let refused = run(store, arguments);

@@ -40,12 +40,12 @@ async fn an_unsupported_option_is_refused_before_connecting() {
         (
             &mysql,
             "ssl-ca=/ca.pem&ssl-mode=DISABLED",
-            ["ssl-ca", "off"],
+            ["ssl-ca", "disables it"],
         ),
         (
             &mysql,
             "sslmode=REQUIRED&sslmode=DISABLED",
-            ["sslmode", "off"],
+            ["sslmode", "disables it"],
         ),
         (&mysql, "pool=5?ssl-mode=REQUIRED", ["pool", "&"]),
         (&mysql, "pool=5#&ssl-mode=REQUIRED", ["#", "%23"]),
@@ -61,7 +61,11 @@ async fn an_unsupported_option_is_refused_before_connecting() {
             "target_session_attrs=standby",
             ["target_session_attrs", "remove it"],
         ),
-        (&postgres, "ssl=true&sslmode=disable", ["\"ssl\"", "off"]),
+        (
+            &postgres,
+            "ssl=true&sslmode=disable",
+            ["\"ssl\"", "disables it"],
+        ),
         (&postgres, "pool=5?sslmode=require", ["pool", "&"]),
         (&postgres, "pool=5#&sslmode=require", ["#", "%23"]),
         (&postgres, "password=hunt&er2", ["URL option", "%26"]),
