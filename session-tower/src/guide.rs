@@ -70,6 +70,7 @@ macro_rules! pages {
             "accounts-limits": "examples/accounts/README.md#rate-limits",
             "accounts-mail": "examples/accounts/README.md#mail",
             "accounts-settings": "examples/accounts/README.md#put-it-live",
+            "alerts": "docs/operations/on-call.md#set-up-alerts",
             "backup-and-restore": "docs/operations/backups.md",
             "blocked-worker": "docs/reference/outages-reference.md#a-blocked-worker",
             "caches-and-cdns": "docs/reference/configuration-reference.md#caches-and-cdns",
