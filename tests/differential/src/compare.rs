@@ -88,6 +88,7 @@ fn differences(setup: &Setup, step: &Step, theirs: &Seen, ours: &Seen) -> (Vec<A
     }
     // The peer has stored what the bridge has refused, and the entries are equal by chance.
     if ours.log.contains("dropped")
+        || ours.log.contains("discarded because the response")
         || ours.log.contains("rejected an entry")
         || ours.log.contains("rejected a prefetch")
         || setup.same_site == Some(SameSite::None) && ours.log.contains(CSRF_REFUSAL)

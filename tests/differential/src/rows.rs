@@ -27,7 +27,7 @@ impl Difference<'_> {
     /// Returns the name of the row that allows this difference.
     pub(crate) fn row(&self) -> Row {
         let [theirs, ours] = self.last();
-        if self.has_logged("not allowed") && self.theirs.iter().any(has_reserved_key) {
+        if self.has_logged("have invalid names") && self.theirs.iter().any(has_reserved_key) {
             return Some("names and sizes");
         }
         if self.is_past_deadline()

@@ -170,7 +170,8 @@ async fn a_postgres_that_hangs_is_read_only_or_is_full() {
     shop.works_again().await;
 
     run(&postgres, FILL).await;
-    let reason = "anonymous sessions cannot be created: postgres store: full: could not extend file";
+    let reason =
+        "anonymous sessions cannot be created: postgres store: full: could not extend file";
     shop.logs(reason, Shop::visit).await;
     shop.health_is(true, "postgres store: full").await;
     run(&postgres, "DROP FUNCTION disk_full CASCADE").await;
