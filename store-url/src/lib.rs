@@ -64,8 +64,8 @@
 //! the size of its pool. `PostgresServer` and `MySqlServer` list theirs, and other drivers' ways to
 //! demand TLS. For SQLite they are `pool`, `timeout`, `connection_limit`, `socket_timeout`,
 //! `check_same_thread`, `uri`, `_busy_timeout`, `_foreign_keys`, `_fk`, `_journal_mode` and
-//! `_txlock`. For PostgreSQL and MySQL, a `timeout` without a unit, such as `timeout=5000`, is left
-//! to that client, too.
+//! `_txlock`. For PostgreSQL and MySQL, a `timeout` that is not a duration above 0, such as
+//! `timeout=5000`, is left to that client, too.
 
 mod any;
 #[cfg(feature = "cluster")]

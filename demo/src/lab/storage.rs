@@ -1,4 +1,4 @@
-//! The storage that the servers of the third way ask: a store server of its own, or a file.
+//! The store of the shared-storage deployment: a database server of its own, or a file.
 
 use std::ffi::OsStr;
 use std::fs;

@@ -9,8 +9,8 @@ use session_core::store::database::{Failure, Overtaken};
 pub(super) enum Retry {
     /// Another transaction came first.
     Conflict,
-    /// The server takes no writes on this connection. A new one may lead to the server that has
-    /// taken over.
+    /// The server takes no writes on this connection. Unless a table is full, a new one may lead to
+    /// the server that has taken over.
     WriteRefused,
     /// The connection is lost, or out of date.
     StaleConnection,
