@@ -144,8 +144,8 @@ fn assert_prints(fault: Fault, filter: &str, expected: &[&str]) {
         .env(FAULT, format!("{fault:?}"))
         .env(URL, url)
         .env("RUST_BACKTRACE", "0")
-        // Half of a thread's usual stack, so that the stores of others have room to spare.
-        .env("RUST_MIN_STACK", "1048576")
+        // Three quarters of a thread's usual stack, so that the stores of others have room too.
+        .env("RUST_MIN_STACK", "1572864")
         .output()
         .unwrap();
 
