@@ -151,7 +151,7 @@ async fn reuse(app: &App, phone: &mut Phone) -> Markup {
              over and press again: the token then counts as stolen, and the session ends.",
         ),
         400 => Some(
-            "Refused. After the grace period, a reused token is treated as stolen. The session \
+            "Refused. After the reuse window, a used token is treated as stolen. The session \
              has ended, for both the thief and the phone.",
         ),
         _ => None,
