@@ -5,7 +5,8 @@ use std::{env, fmt};
 use http::Uri;
 
 use crate::request::head::{Head, Name, is_loopback, without_port};
-use crate::request::origin::{self, SameOrigin};
+use crate::request::origin::SameOrigin;
+use crate::request::origin_syntax;
 use crate::syntax::{is_made_of, split_url};
 use crate::transport::Transport;
 use crate::{SessionCookie, warning};
@@ -150,7 +151,7 @@ impl Site {
         }
 
         Some(Self {
-            origin: origin::normal(format!("{scheme}://{authority}").as_bytes())?,
+            origin: origin_syntax::normal(format!("{scheme}://{authority}").as_bytes())?,
             home: home.to_owned(),
             kind,
         })

@@ -5,5 +5,6 @@ pub(crate) mod client;
 pub(crate) mod head;
 pub(crate) mod open;
 pub(crate) mod origin;
+pub(crate) mod origin_syntax;
 pub(crate) mod sender;
 pub(crate) mod verdict;

@@ -9,6 +9,7 @@ pub(crate) mod names;
 pub(crate) mod pooler;
 pub(crate) mod row;
 pub(crate) mod server;
+pub(crate) mod startup;
 pub(crate) mod statements;
 pub(crate) mod topology;
 mod url;
