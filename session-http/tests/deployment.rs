@@ -1,5 +1,5 @@
-//! What somebody who deploys an application finds in its log. These tests depend on the environment
-//! or on what a process remembers, so each runs in a process of its own.
+//! The log lines for a misconfigured deployment. These tests depend on the environment or on what a
+//! process remembers, so each runs in a process of its own.
 
 #![cfg(test)]
 

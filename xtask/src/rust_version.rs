@@ -11,7 +11,7 @@ use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
 use crate::{floors, process, tools};
 
-/// What cargo does not find out by itself: docs/reference/dependencies.md tells users.
+/// The limit that cargo does not find by itself. docs/reference/dependencies.md tells users.
 const HELD_BACK: &str = "tokio = \">=1.41, <1.55\"\n";
 
 pub(crate) fn check(context: &Context) -> Report {

@@ -68,10 +68,8 @@ fn each_credential_of_the_gate_has_a_column() {
 
 #[test]
 fn the_manual_shows_the_table() {
-    let (manual, table) = (
-        include_str!("../../../docs/reference/security-reference.md"),
-        table::markdown(),
-    );
+    let manual = include_str!("../../../docs/reference/security-reference.md");
+    let table = table::markdown();
     assert!(
         manual.contains(&table),
         "docs/reference/security-reference.md lacks:\n{table}"

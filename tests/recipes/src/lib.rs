@@ -1,4 +1,4 @@
-//! What the tests of the recipes share. The long recipes are in `adapters/`, and `build.rs` takes
+//! Helpers for the recipes' tests. The long recipes are in `adapters/`, and `build.rs` takes
 //! the others from the manual.
 
 mod browser;
