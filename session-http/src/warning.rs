@@ -20,8 +20,8 @@ pub(crate) const FROM_ANOTHER_MACHINE: &str = "the cookie is `Secure`, but the p
 /// The hint for somebody who has deployed an application with its development address.
 pub(crate) const DEVELOPMENT_SITE: &str = "the site is configured with a development address, but \
     the request was for another host or used HTTPS. Set SITE_URL to the public address, such as \
-    https://example.com. An http:// address also needs SITE_ALLOW_HTTP=true (in code: \
-    `Site::allowing_http`)";
+    https://example.com. An http:// address lets anybody on the network steal sessions, so it also \
+    needs SITE_ALLOW_HTTP=true (in code: `Site::allowing_http`)";
 
 /// The hint for a developer whose page is on another site than the application.
 pub(crate) const FROM_ANOTHER_SITE: &str = "a script or a frame on another site made the request. \
@@ -39,7 +39,7 @@ const SEPARATE_COOKIES: &str =
 /// Logs why a correct password may get 401.
 pub(crate) fn of_protected_sign_in() {
     static ONCE: Once = Once::new();
-    ONCE.call_once(|| tracing::warn!("sign-ins may fail with 401: {PROTECTED_SIGN_IN}"));
+    ONCE.call_once(|| tracing::warn!("if sign-ins fail with 401, {PROTECTED_SIGN_IN}"));
 }
 
 /// Logs why nobody stays signed in: each reason once per process.
@@ -236,8 +236,8 @@ pub(crate) fn of_insecure_cookie() {
     ONCE.call_once(|| {
         tracing::warn!(
             "the site is served over HTTPS, but its session cookie is not `Secure`, so browsers \
-             also send it unencrypted. Set SITE_URL to the https:// address (in code: use \
-             `for_site`, without `for_plain_http` or `with_secure(false)`)"
+             also send it unencrypted. Give `for_site` the https:// address (SITE_URL), and remove \
+             any call to `for_plain_http` or `with_secure(false)`"
         );
     });
 }

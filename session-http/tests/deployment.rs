@@ -313,3 +313,15 @@ async fn two_instances_on_one_host_get_a_hint() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn an_insecure_cookie_is_blamed_on_its_option() {
+    alone("an_insecure_cookie_is_blamed_on_its_option", async {
+        let options = CookieOptions::new().with_name("id").with_secure(false);
+        let cookie = options.build().unwrap();
+
+        App::with("https://example.com", |site| site.with_cookie(cookie));
+        Log::assert_one_line("remove any call to `for_plain_http` or `with_secure(false)`");
+    })
+    .await;
+}

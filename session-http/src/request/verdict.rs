@@ -56,9 +56,10 @@ impl OriginVerdict {
             Self::Refused(CrossOrigin::Origin) if check.lacks_https(head) => (
                 RequestOrigin::Foreign,
                 "the `Origin` header shows that the page was loaded over plain HTTP. Open it over \
-                 HTTPS. To run without TLS, set SITE_URL to the page's address, and \
-                 SITE_ALLOW_HTTP=true (in code: `for_site` with `Site::allowing_http`). If you use \
-                 `SameOrigin::with_origins`, list this origin there, too",
+                 HTTPS. Without TLS, anybody on the network can steal sessions. To accept that \
+                 risk, set SITE_URL to the page's address, and SITE_ALLOW_HTTP=true (in code: \
+                 `for_site` with `Site::allowing_http`). If you use `SameOrigin::with_origins`, \
+                 list this origin there, too",
             ),
             Self::Refused(CrossOrigin::Origin) if check.site.is_some() => (
                 RequestOrigin::Foreign,

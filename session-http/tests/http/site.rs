@@ -174,6 +174,7 @@ async fn a_refusal_names_plain_http_if_only_the_scheme_is_wrong() {
             panic!("{origin} at {host}: {refusal:?}");
         };
         assert_eq!(detail.contains("plain HTTP"), is_plain, "{detail}");
+        assert_eq!(detail.contains("steal sessions"), is_plain, "{detail}");
         assert_eq!(detail.contains("proxy"), !is_plain, "{detail}");
     }
 }
