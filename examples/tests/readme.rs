@@ -57,8 +57,8 @@ async fn me(Current(user): Current<User>) -> String {
 }
 
 pub fn pages() -> Router {
-    let form = "<form method=post><input name=user required>
-                <input name=password type=password><button>Sign in";
+    let form = "<form method=post><input name=user placeholder=alice required>
+                <input name=password type=password placeholder=wonderland><button>Sign in";
     let button = "<form method=post><button>Sign out";
     Router::new()
         .route("/sign-in", get(Html(form)).post(sign_in))

@@ -113,7 +113,7 @@ async fn sign_up(
 ) -> Reply {
     let email = login.email.trim().to_owned();
     if !email.contains('@') || login.password.chars().count() < 8 {
-        let reason = "Invalid email, or short password.";
+        let reason = "Enter an email address, and a password of at least 8 characters.";
         return refuse(session, query, "Sign up", reason).await;
     }
 
