@@ -11,7 +11,6 @@ use parking_lot::Mutex;
 use session_core::store::database::{
     Database, DatabaseStore, Failure, Row, Select, Swap, Transaction,
 };
-use session_core::store::pool::Purpose;
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
     Applied, ApplyOutcome, Change, ClockSource, CreateOutcome, ErrorKind, Freshness, LoadOutcome,
@@ -280,7 +279,7 @@ impl Database for Distant {
         Ok(false)
     }
 
-    fn has_free_connection(&self, _: Purpose) -> Option<bool> {
+    fn has_free_connection(&self) -> Option<bool> {
         self.reports_connections.then_some(true)
     }
 }

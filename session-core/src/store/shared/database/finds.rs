@@ -8,7 +8,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::id::SessionId;
 use crate::store::client::backlog::SLOW_CALL;
 use crate::store::client::batch::{BatchFailure, BatchSender, Batcher};
-use crate::store::client::pool::Purpose;
 use crate::store::client::wait::Deadline;
 use crate::store::contract::error::{Applied, StoreError};
 use crate::store::contract::facts::ClockSource;
@@ -67,8 +66,7 @@ impl<D: Database> BatchSender for Finds<D> {
     }
 
     fn has_free_connection(&self) -> bool {
-        let database = &self.steps.sender().database;
-        database.has_free_connection(Purpose::Read) == Some(true)
+        self.steps.sender().has_free_connection()
     }
 
     fn session(&self, _: &Find) -> Option<SessionId> {
