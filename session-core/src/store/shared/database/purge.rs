@@ -53,7 +53,7 @@ impl<D: Database> DatabaseStore<D> {
                 };
                 transaction.read(&expired).await
             });
-            let expired = within(self.facts.name, deadline, searching).await?;
+            let expired = within(self.facts.name, deadline, Box::pin(searching)).await?;
             if expired.is_empty() {
                 break;
             }
@@ -96,7 +96,8 @@ impl<D: Database> DatabaseStore<D> {
         // An id begins with its shard, so these are sorted too, as `begin` requires.
         shards.dedup();
 
-        let removing = unless_overtaken(async {
+        // Boxed for the same reason as in `Steps::take`: a driver's futures can be large.
+        let removing = Box::pin(async {
             let (mut transaction, now) = self.begin(&shards).await?;
             // A session may have been used since it was found, or another server may have removed
             // it.
@@ -108,11 +109,12 @@ impl<D: Database> DatabaseStore<D> {
             }
             Ok((transaction, due))
         });
-        let Some((transaction, due)) = within(self.facts.name, deadline, removing).await? else {
+        let removed = within(self.facts.name, deadline, unless_overtaken(removing)).await?;
+        let Some((transaction, due)) = removed else {
             return Ok(None);
         };
 
-        let committing = unless_overtaken(transaction.commit());
+        let committing = unless_overtaken(Box::pin(transaction.commit()));
         let committed = within(self.facts.name, deadline, committing).await;
         Ok(committed.map_err(StoreError::unknown)?.map(|()| due))
     }
