@@ -31,7 +31,7 @@ pub(super) struct Find {
 #[derive(Debug)]
 pub(super) struct Finds<D: Database> {
     steps: Arc<Batcher<Steps<D>>>,
-    /// Has [`THROTTLED_BATCHES`] permits, which reads only need while `steps` is behind.
+    /// The [`THROTTLED_BATCHES`] permits, which reads only need while `steps` is behind.
     throttle: Arc<Semaphore>,
 }
 
