@@ -47,6 +47,7 @@ mod mysql;
 pub mod nodes;
 mod openid;
 mod pooler;
+mod port;
 mod postgres;
 mod process;
 mod programs;
@@ -69,6 +70,7 @@ pub use markdown::{code_block, code_blocks};
 pub use mysql::{MySqlServer, mysql};
 pub use openid::OpenIdServer;
 pub use pooler::Pooler;
+pub use port::is_port_free;
 pub use postgres::{PostgresServer, postgres};
 pub use process::{eventually, until};
 pub use provider::Provider;
@@ -102,5 +104,5 @@ pub fn program(name: &str, package: &str) -> Result<std::path::PathBuf, String> 
 /// If there is none.
 #[must_use]
 pub fn free_port() -> u16 {
-    process::free_port().unwrap()
+    port::free_port().unwrap()
 }

@@ -4,7 +4,8 @@ use std::env;
 use std::net::TcpStream;
 use std::path::PathBuf;
 
-use crate::process::{Directory, Process, on_free_port, until};
+use crate::port::on_free_port;
+use crate::process::{Directory, Process, until};
 use crate::programs;
 
 /// PyPI's `oidc-provider-mock` for one test. It accepts any client and any user, and its tokens

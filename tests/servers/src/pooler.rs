@@ -3,7 +3,8 @@
 use std::net::TcpStream;
 use std::process::Command;
 
-use crate::process::{Directory, Process, on_free_port, until};
+use crate::port::on_free_port;
+use crate::process::{Directory, Process, until};
 use crate::programs;
 
 /// A PgBouncer for one test, on this machine, in front of a Postgres of this machine. Dropped, it

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-use crate::process::{Directory, Process, on_free_port, until};
+use crate::port::on_free_port;
+use crate::process::{Directory, Process, until};
 use crate::server::{Kind, Server};
 use crate::{images, programs, system};
 

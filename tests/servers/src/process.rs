@@ -1,8 +1,7 @@
 //! A server's program, in a temporary directory, that never outlives this process.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Seek, Write};
-use std::net::{Ipv4Addr, TcpListener};
+use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -243,46 +242,6 @@ impl Drop for Process {
         self.input = None;
         let _ = self.supervisor.wait();
     }
-}
-
-/// A port that nobody listens on, nor on the one 10,000 higher, where a node of a Redis cluster
-/// speaks with the others.
-///
-/// A server takes a while to bind it, and lets go of it during an outage. So both are below the
-/// ports that the system hands out, and all test processes take theirs in turn from one sequence.
-pub(crate) fn free_port() -> Result<u16, String> {
-    let user = std::env::var("USER").unwrap_or_default();
-    let path = std::env::temp_dir().join(format!("session-test-ports-{user}"));
-    let failed = |error: std::io::Error| format!("{}: {error}", path.display());
-    let mut sequence = fs::File::options()
-        .create(true)
-        .append(true)
-        .open(&path)
-        .map_err(failed)?;
-    for _ in 0..1000 {
-        // Appending is atomic, so nobody else gets this position.
-        sequence.write_all(b".").map_err(failed)?;
-        let turn = sequence.stream_position().map_err(failed)?;
-        let port = 12_000 + u16::try_from(turn % 10_000).unwrap_or_default();
-        let is_free = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
-        if is_free(port) && is_free(port + 10_000) {
-            return Ok(port);
-        }
-    }
-    Err("no free port".to_owned())
-}
-
-/// Starts something on a free port, in three tries: another process may take the port before it is
-/// used.
-pub(crate) fn on_free_port<T>(start: impl Fn(u16) -> Result<T, String>) -> Result<T, String> {
-    let mut last = String::new();
-    for _ in 0..3 {
-        match free_port().and_then(&start) {
-            Ok(started) => return Ok(started),
-            Err(why) => last = why,
-        }
-    }
-    Err(last)
 }
 
 /// Waits until a condition holds, for at most 30 s, and returns whether it does.

@@ -6,7 +6,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use crate::process::{Directory, Process, on_free_port, until};
+use crate::port::on_free_port;
+use crate::process::{Directory, Process, until};
 use crate::resp::{ask, asked};
 use crate::server::{Kind, Server};
 use crate::{Authority, free_port, images, programs};

@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use crate::process::{on_free_port, until};
+use crate::port::on_free_port;
+use crate::process::until;
 use crate::redis::{RedisServer, follows};
 use crate::resp::asked;
 use crate::server::{Kind, Server};

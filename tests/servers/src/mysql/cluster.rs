@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use super::{MySqlServer, mariadb, program};
-use crate::process::{free_port, on_free_port, until};
+use crate::port::{free_port, on_free_port};
+use crate::process::until;
 
 const GROUP: &str = "5e551045-0000-4000-8000-000000000001";
 

@@ -8,7 +8,8 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use crate::process::{Directory, Process, on_free_port, until};
+use crate::port::on_free_port;
+use crate::process::{Directory, Process, until};
 use crate::programs;
 use crate::server::{Kind, Server};
 
