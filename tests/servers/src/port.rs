@@ -54,7 +54,8 @@ pub fn is_port_free(port: u16) -> bool {
     probe(port).is_ok()
 }
 
-/// Binds a port without listening. On Linux, a copy of such a socket keeps no server from the port.
+/// Binds a port without listening. On Linux, a server that also sets `SO_REUSEADDR` can then listen
+/// on the port even while a forked child holds a copy of this socket.
 fn probe(port: u16) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     // On Windows, this option would let it bind a port that is in use.
@@ -71,9 +72,8 @@ mod tests {
 
     #[test]
     fn a_port_with_a_listener_is_not_free() {
-        let port = free_port().unwrap();
-        let _server = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
-        assert!(!is_port_free(port));
+        let server = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        assert!(!is_port_free(server.local_addr().unwrap().port()));
     }
 
     #[cfg(target_os = "linux")]

@@ -8,7 +8,7 @@ use std::net::{TcpListener, TcpStream};
 use std::thread;
 use std::time::Duration;
 
-use test_servers::Balancer;
+use test_servers::{Balancer, free_port};
 
 const HAPROXY: &str = include_str!("../../../docs/balancers/haproxy.cfg");
 const NGINX: &str = include_str!("../../../docs/balancers/nginx.conf");
@@ -58,8 +58,7 @@ fn application() -> String {
 /// Returns an address on which nobody listens, and the configuration with it and with the
 /// application's.
 fn addressed(configuration: &str) -> (String, String) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let front = listener.local_addr().unwrap().to_string();
+    let front = format!("127.0.0.1:{}", free_port());
     let mut site = configuration
         .replace("bind :80", &format!("bind {front}"))
         .replace("listen 80;", &format!("listen {front};"));
