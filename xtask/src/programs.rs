@@ -359,20 +359,16 @@ mod tests {
         }
     }
 
-    /// Programs of a shell, as if cargo had built them.
+    /// The shell, as if cargo had built it.
     #[cfg(unix)]
-    fn script(name: &str, text: &str) -> Program {
-        let file = std::env::temp_dir().join(format!("program-{}-{name}", std::process::id()));
-        std::fs::write(&file, format!("#!/bin/sh\n{text}\n")).expect("a file");
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(&file, mode).expect("executable");
+    fn shell(name: &str) -> Program {
         Program {
             package: "app".to_owned(),
             name: name.to_owned(),
             kind: Kind::Integration,
             step: "integration",
             tier: Tier::Quick,
-            file,
+            file: "/bin/sh".into(),
             folder: "/".into(),
         }
     }
@@ -383,23 +379,16 @@ mod tests {
         let meeting = std::env::temp_dir().join(format!("meeting-{}", std::process::id()));
         std::fs::create_dir_all(&meeting).expect("a folder");
         // Each ends only once the other has begun.
-        let met = |own: &str, other: &str| {
-            format!(
-                "touch $MEETING/{own}\nwhile ! [ -e $MEETING/{other} ]; do sleep 0.01; done
-                echo 'running 2 tests'; echo 'test result: ok. 2 passed; 0 failed; 0 ignored'"
-            )
-        };
-        let programs = [
-            script("one", &met("one", "two")),
-            script("two", &met("two", "one")),
-        ];
+        let script = "touch $MEETING/$$
+            while [ $(ls $MEETING | wc -l) -lt 2 ]; do sleep 0.01; done
+            echo 'running 2 tests'; echo 'test result: ok. 2 passed; 0 failed; 0 ignored'";
+
+        let programs = [&shell("one"), &shell("two")];
         let context = Context::new(example(), Tier::Quick, 2);
         let variables = vec![("MEETING", meeting.clone().into_os_string())];
-        let report = run(&context, 2, &programs.each_ref(), &[], &variables);
+        let report = run(&context, 2, &programs, &["-c", script], &variables);
+
         assert_eq!((report.passed, report.failed), (4, 0));
-        for file in programs.iter().map(|program| &program.file) {
-            std::fs::remove_file(file).expect("removed");
-        }
         std::fs::remove_dir_all(meeting).expect("removed");
     }
 
