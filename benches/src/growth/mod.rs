@@ -207,7 +207,7 @@ impl<S: SessionStore + Clone + 'static> Grown<S> {
             for _ in 0..EXPIRING / IN_FLIGHT {
                 let id = SessionId::generate(session_core::store::Shard::random());
                 self.store
-                    .create(id, &record(Timeouts::new(life)))
+                    .create(id, &record(Timeouts::new(life).without_idle()))
                     .await
                     .unwrap();
             }

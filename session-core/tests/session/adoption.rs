@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use session_core::adapter::CookieAction;
 use session_core::{
-    Adopted, Adoption, EventKind, LimitPolicy, SessionHandle, SessionsBuilder, SignIn, Timestamp,
-    Verdict,
+    Adopted, Adoption, EventKind, LimitPolicy, SessionHandle, SessionsBuilder, SignIn, Timeouts,
+    Timestamp, Verdict,
 };
 use test_intercept::{Fault, Verb};
 
@@ -333,6 +333,21 @@ async fn the_former_deadline_holds_and_one_beyond_the_lifetime_is_refused() {
 
     let site = Site::with(|builder| builder, |it| it.expires_in(LIFETIME * 2));
     assert!(!site.opens("alice/laptop").await);
+}
+
+#[tokio::test]
+async fn a_remembered_session_is_adopted_with_the_applications_renewal() {
+    let default = Timeouts::default();
+    let hourly = default.with_renewal(Duration::from_secs(HOUR));
+
+    for timeouts in [default.without_renewal(), hourly] {
+        let site = Site::with(|builder| builder.timeouts(timeouts), Adopted::remember);
+        let jar = site.moved_in("alice/laptop").await;
+        assert_eq!(
+            site.world.record(&jar).await.header().renewal,
+            timeouts.renewal()
+        );
+    }
 }
 
 #[tokio::test]

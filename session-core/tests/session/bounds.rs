@@ -85,7 +85,7 @@ async fn a_visitors_limit_is_exact_whatever_the_request_has_done() {
         match rng.u8(..12) {
             0 => session.clear().await.unwrap(),
             1 => session.save().await.unwrap(),
-            2 => _ = session.remove::<String>(&name).await.unwrap(),
+            2 => session.remove::<String>(&name).await.unwrap(),
             3 => _ = session.take::<String>(&name).await.unwrap(),
             4 => _ = session.update(&name, |_| String::new()).await,
             _ => {}

@@ -398,7 +398,7 @@ async fn the_number_of_sessions_is_exact_if_they_are_few_and_otherwise_estimated
 #[tokio::test]
 async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
     let (store, table) = store();
-    let timeouts = Timeouts::new(Duration::from_secs(60));
+    let timeouts = Timeouts::new(Duration::from_secs(60)).without_idle();
     let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
     store
         .create(SessionId::generate(Shard::random()), &record)
@@ -430,7 +430,7 @@ async fn a_database_can_choose_the_kind_of_error() {
 async fn a_session_that_expired_during_the_wait_for_the_lock_stays_expired() {
     let (store, table) = store();
     let id = SessionId::generate(Shard::random());
-    let timeouts = Timeouts::new(Duration::from_secs(60));
+    let timeouts = Timeouts::new(Duration::from_secs(60)).without_idle();
     let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
     store.create(id, &record).await.unwrap();
     *table.fault.lock() = Some((Method::Begin, 0, Fault::TakesAMinute));

@@ -38,7 +38,10 @@ pub(crate) async fn run(server: &MySqlServer, statements: &str) -> MySqlConnecti
 }
 
 pub(crate) async fn visitor(store: &MySqlStore, life: Duration) -> SessionId {
-    let record = NewRecord::new(fresh_secret(), Timeouts::new(life));
+    let record = NewRecord::new(
+        fresh_secret(),
+        Timeouts::new(life).with_idle(Duration::from_secs(1_800)),
+    );
     create(store, &record).await.0
 }
 

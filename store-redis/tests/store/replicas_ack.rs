@@ -113,7 +113,7 @@ impl Users for Everybody {
 }
 
 fn an_hour() -> Timeouts {
-    Timeouts::new(Duration::from_secs(3600))
+    Timeouts::new(Duration::from_secs(3600)).with_idle(Duration::from_secs(1_800))
 }
 
 #[track_caller]

@@ -168,6 +168,11 @@ pub(crate) fn sorted(ids: impl IntoIterator<Item = SessionId>) -> Vec<SessionId>
     ids
 }
 
+/// Timeouts with this absolute one, and an idle timeout of 30 minutes.
+pub(crate) fn lasting(absolute: Duration) -> Timeouts {
+    Timeouts::new(absolute).with_idle(Duration::from_secs(30 * 60))
+}
+
 /// A new session with the default timeouts and a secret of its own.
 pub(crate) fn new_record() -> NewRecord {
     NewRecord::new(fresh_secret(), Timeouts::default())

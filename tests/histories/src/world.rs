@@ -218,7 +218,7 @@ impl World {
     fn timeouts(&mut self) -> Timeouts {
         let seconds = Duration::from_secs;
         if !self.expiring {
-            return Timeouts::new(seconds(3600));
+            return Timeouts::new(seconds(3600)).with_idle(seconds(1_800));
         }
         let absolute = match self.rng.usize(..12) {
             0 => Duration::MAX,

@@ -109,7 +109,7 @@ impl Site {
         let wall = ManualClock::at(store_clock.now());
         let server = Sessions::builder(layered.clone())
             .wall_clock(wall.clone())
-            .timeouts(Timeouts::new(HOUR / 3))
+            .timeouts(Timeouts::new(HOUR / 3).without_idle())
             .on_reuse(ReusePolicy::EndSession);
         let other = Sessions::builder(layered).clock(store_clock.clone());
 

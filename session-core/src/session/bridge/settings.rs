@@ -51,14 +51,12 @@ impl Expiry {
 
     /// The timeouts of a session that begins now.
     pub(super) fn timeouts(self, sessions: &Sessions) -> Timeouts {
-        let (life, idle) = match self {
+        match self {
             Self::OnSessionEnd(idle) | Self::OnInactivity(idle) => {
-                (Timeouts::MAX_ABSOLUTE, Some(idle))
+                Timeouts::new(Timeouts::MAX_ABSOLUTE).with_idle(idle)
             }
-            Self::At(deadline) => (deadline.since(sessions.now()), None),
-        };
-
-        crate::session::stored::timeouts::timeouts(life, idle, sessions.timeouts().renewal())
+            Self::At(deadline) => Timeouts::new(deadline.since(sessions.now())).without_idle(),
+        }
     }
 }
 

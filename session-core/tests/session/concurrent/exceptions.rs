@@ -37,7 +37,7 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "`remove` returns the value from before an `update` or a `take` in progress",
+        name: "`remove` sees the entry as it was before an `update` or a `take` in progress",
         is_slow: false,
         applies: |pair, _| pair.has(TURN_TAKERS, &["remove"]),
     },

@@ -99,7 +99,8 @@ impl Member {
     fn create(&mut self, byte: u8) -> SessionId {
         let now = self.now();
         let id = SessionId::from_bytes([byte; 16]);
-        let timeouts = Timeouts::new(Duration::from_secs(3_600));
+        let timeouts =
+            Timeouts::new(Duration::from_secs(3_600)).with_idle(Duration::from_secs(1_800));
         let new = NewRecord::new(SecretHash::from_bytes([byte; 32]), timeouts);
         let written = self.replica.create(now, id, &new, &mut Effects::new());
         assert!(matches!(

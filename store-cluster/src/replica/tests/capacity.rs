@@ -11,7 +11,10 @@ use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaError};
 const HOUR: u64 = 3_600;
 
 fn lasting(seconds: u64) -> NewRecord {
-    NewRecord::new(hash(1), Timeouts::new(Duration::from_secs(seconds)))
+    NewRecord::new(
+        hash(1),
+        Timeouts::new(Duration::from_secs(seconds)).with_idle(Duration::from_secs(1_800)),
+    )
 }
 
 fn visit(at: &mut Replica, now: Now, seconds: u64) -> Result<(), ReplicaError> {

@@ -182,7 +182,10 @@ fn an_old_copy_does_not_revive_a_session_that_a_full_node_has_removed() {
     // Visitors get four of the five places, so the next one needs that of the expired session.
     one.options.max_sessions = 5;
     let next = SessionId::from_bytes([5; 16]);
-    let new = NewRecord::new(hash(5), Timeouts::new(Duration::from_secs(3_600)));
+    let new = NewRecord::new(
+        hash(5),
+        Timeouts::new(Duration::from_secs(3_600)).with_idle(Duration::from_secs(1_800)),
+    );
     one.create(after(2), next, &new, &mut Effects::new())
         .unwrap();
     assert!(one.record_of(id).is_none());

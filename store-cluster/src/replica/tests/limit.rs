@@ -37,7 +37,11 @@ fn sign_in(
     [id[2], id[3]] = number.to_be_bytes();
     let id = SessionId::from_bytes(id);
 
-    let new = NewRecord::new(hash(1), Timeouts::new(lasts)).with_predecessor(replaces);
+    let new = NewRecord::new(
+        hash(1),
+        Timeouts::new(lasts).with_idle(Duration::from_secs(1_800)),
+    )
+    .with_predecessor(replaces);
     let ticket = at.ticket(now, &alice()).unwrap();
     let signed_in = at.sign_in(now, &ticket, id, &new, limit, &mut Effects::new());
     let outcome = signed_in.unwrap().outcome;

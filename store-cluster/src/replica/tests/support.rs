@@ -88,7 +88,7 @@ pub(super) fn talk(one: &mut Replica, other: &mut Replica) -> Vec<Vec<u8>> {
 
 pub(super) fn create(at: &mut Replica, byte: u8) -> SessionId {
     let id = SessionId::from_bytes([byte; 16]);
-    let timeouts = Timeouts::new(Duration::from_secs(3_600));
+    let timeouts = Timeouts::new(Duration::from_secs(3_600)).with_idle(Duration::from_secs(1_800));
     let new = NewRecord::new(hash(byte), timeouts);
     let written = at.create(NOW, id, &new, &mut Effects::new());
     assert!(written.unwrap().seq.is_some());

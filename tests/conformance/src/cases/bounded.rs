@@ -1,6 +1,5 @@
 //! A store that holds a stated number of sessions: it refuses new ones, and never drops a live one.
 
-use session_core::Timeouts;
 use session_core::store::{
     Change, ErrorKind, Freshness, Remember, SessionId, SharedStore, Subject,
 };
@@ -11,7 +10,7 @@ use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{
     ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded, ExpectRefusal,
 };
-use crate::sample::{json, json_of, mins, name, new_record, touch, try_sign_in, user_of};
+use crate::sample::{json, json_of, lasting, mins, name, new_record, touch, try_sign_in, user_of};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -171,7 +170,7 @@ async fn bounded_takes_new_sessions_once_others_have_ended(given: Context) {
 async fn bounded_takes_new_sessions_once_others_have_expired(given: Context) {
     let opened = given.bounded(MAX).await;
     let store = &opened.handles()[0];
-    let short = Timeouts::new(mins(1));
+    let short = lasting(mins(1));
 
     for _ in 0..3 {
         for _ in 0..MAX * 4 / 5 {

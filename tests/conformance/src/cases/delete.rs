@@ -12,8 +12,8 @@ use crate::edges::edge_ids;
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
 use crate::failure::with_value;
 use crate::sample::{
-    json_of, millis, mins, name, new_record, promote, renew, renew_softly, set, sorted, together,
-    touch, try_sign_in,
+    json_of, lasting, millis, mins, name, new_record, promote, renew, renew_softly, set, sorted,
+    together, touch, try_sign_in,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -135,7 +135,7 @@ async fn clause_13_delete_works_a_millisecond_before_the_expiry(given: Context) 
 }
 
 async fn clause_13_delete_of_an_expired_session_ends_nothing(given: Context) {
-    let visitor = given.visitor_for(Timeouts::new(mins(5))).await;
+    let visitor = given.visitor_for(lasting(mins(5))).await;
 
     given.advance(mins(5));
     expect_eq!(given.delete(visitor.id).await, false);

@@ -10,7 +10,7 @@ use super::limit::refuse;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded};
-use crate::sample::{Session, millis, mins, secs, set, sorted, touch};
+use crate::sample::{Session, lasting, millis, mins, secs, set, sorted, touch};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -148,7 +148,7 @@ async fn clause_08_a_shortened_life_ends_at_its_millisecond(given: Context) {
 }
 
 async fn clause_08_a_deadline_is_never_moved_out(given: Context) {
-    let session = given.visitor_for(Timeouts::new(mins(10))).await;
+    let session = given.visitor_for(lasting(mins(10))).await;
     let deadline = session.record.deadline();
 
     for life in [mins(10) + millis(1), Timeouts::MAX_ABSOLUTE, Duration::MAX] {
@@ -214,7 +214,7 @@ async fn clause_08_limits_of_any_length_neither_panic_nor_last_for_ever(given: C
 /// SECURITY 33
 async fn clause_08_a_session_without_limits_at_all_is_expired_at_once(given: Context) {
     for timeouts in [
-        Timeouts::new(Duration::ZERO),
+        lasting(Duration::ZERO),
         Timeouts::new(mins(1)).with_idle(Duration::ZERO),
     ] {
         let id = fresh_id();

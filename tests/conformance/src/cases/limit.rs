@@ -16,8 +16,8 @@ use crate::case::Case;
 use crate::context::{Context, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded, ExpectRefusal};
 use crate::sample::{
-    Session, json_of, listed, millis, mins, name, new_record, promote, secs, sorted, together,
-    touch, try_sign_in,
+    Session, json_of, lasting, listed, millis, mins, name, new_record, promote, secs, sorted,
+    together, touch, try_sign_in,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -342,7 +342,7 @@ async fn clause_11_the_dead_do_not_count(given: Context) {
 async fn clause_11_the_expired_do_not_count(given: Context) {
     for limit in [refuse(2), end_oldest(2)] {
         let subject = fresh_subject();
-        let short = Timeouts::new(mins(5));
+        let short = lasting(mins(5));
         for _ in 0..2 {
             given.user_for(&subject, short).await;
         }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use session_core::Timeouts;
 use session_core::store::{Change, NewRecord, Record, Remember, Subject};
 use tokio::task::yield_now;
 
@@ -13,7 +12,8 @@ use crate::case::Case;
 use crate::context::{Context, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectCreation, ExpectLoaded};
 use crate::sample::{
-    json, json_of, listed, mins, name, new_record, promote, renew, set, sorted, together, user_of,
+    json, json_of, lasting, listed, mins, name, new_record, promote, renew, set, sorted, together,
+    user_of,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -45,12 +45,12 @@ pub(super) fn cases() -> Vec<Case> {
 async fn clause_10_a_session_under_the_id_of_one_that_expired_is_listed(given: Context) {
     for limit in [None, end_oldest(2)] {
         let subject = fresh_subject();
-        let mut session = given.user_for(&subject, Timeouts::new(mins(1))).await;
+        let mut session = given.user_for(&subject, lasting(mins(1))).await;
 
         for _ in 0..2 {
             given.advance(mins(1));
             let ticket = given.ticket(&subject).await;
-            let new = NewRecord::new(fresh_secret(), Timeouts::new(mins(1)));
+            let new = NewRecord::new(fresh_secret(), lasting(mins(1)));
             session.record = given
                 .store()
                 .sign_in(&ticket, session.id, &new, limit)

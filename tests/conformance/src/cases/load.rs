@@ -11,7 +11,8 @@ use crate::edges::LONG_LIVES;
 use crate::expect::{ExpectAdmission, ExpectApplication, ExpectCreation, ExpectLoaded};
 use crate::failure::with_value;
 use crate::sample::{
-    Session, json, millis, mins, name, new_record, promote, renew, renew_softly, secs, set, touch,
+    Session, json, lasting, millis, mins, name, new_record, promote, renew, renew_softly, secs,
+    set, touch,
 };
 
 pub(super) fn cases() -> Vec<Case> {
@@ -170,7 +171,7 @@ async fn clause_02_apply_returns_the_records_before_and_after(given: Context) {
 async fn clause_02_every_instant_is_kept_to_the_millisecond(given: Context) {
     for odd in 0..20 {
         given.advance(millis(997 + odd));
-        let timeouts = Timeouts::new(mins(60) + millis(odd));
+        let timeouts = lasting(mins(60) + millis(odd));
         let session = given.visitor_for(timeouts).await;
         let created = given.now();
         let record = given.load(session.id).await.live();

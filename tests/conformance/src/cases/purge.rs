@@ -10,7 +10,7 @@ use crate::case::Case;
 use crate::context::{Context, fresh_subject};
 use crate::edges::edge_ids;
 use crate::expect::{ExpectAdmission, ExpectLoaded};
-use crate::sample::{millis, mins, set};
+use crate::sample::{lasting, millis, mins, set};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -73,7 +73,7 @@ async fn clause_18_an_expired_session_is_handed_over_once_with_what_it_held(give
     let mut held = Vec::new();
     for at in 0..6 {
         let subject = fresh_subject();
-        let timeouts = Timeouts::new(mins(1));
+        let timeouts = lasting(mins(1));
         let session = match at % 2 {
             0 => given.visitor_for(timeouts).await,
             _ => given.user_for(&subject, timeouts).await,
@@ -99,7 +99,7 @@ async fn clause_18_an_expired_session_is_handed_over_once_with_what_it_held(give
 
 /// Not zero, because a store need not keep a session that has expired already.
 fn brief() -> Timeouts {
-    Timeouts::new(millis(200))
+    lasting(millis(200))
 }
 
 /// Lets [`brief`] sessions expire, and expects a purge to return them all.

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::case::Case;
 use crate::context::{Context, fresh_subject};
 use crate::edges::LONG_LIVES;
-use crate::sample::{millis, mins, secs, set, touch};
+use crate::sample::{lasting, millis, mins, secs, set, touch};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -65,7 +65,7 @@ async fn clause_08_real_clock_sessions_expire_neither_early_nor_late(given: Cont
     // However a store rounds to seconds, it is far off for one of these.
     let mut sessions = Vec::new();
     for life in [1_000, 1_250, 1_500, 1_750] {
-        sessions.push(given.visitor_for(Timeouts::new(millis(life))).await);
+        sessions.push(given.visitor_for(lasting(millis(life))).await);
     }
 
     // Each has a subject of its own, because the index by subject may have a TTL too.
@@ -124,7 +124,7 @@ async fn clause_18_real_clock_purges_hand_over_each_expired_session_once(given: 
     let life = millis(300);
     let mut expiring = Vec::new();
     for _ in 0..12 {
-        let visitor = given.visitor_for(Timeouts::new(life)).await;
+        let visitor = given.visitor_for(lasting(life)).await;
         expiring.push((visitor.id, visitor.record));
 
         // An index by expiry has to follow this change.
@@ -157,7 +157,7 @@ async fn clause_18_real_clock_purges_spare_what_has_not_expired(given: Context) 
     given.store().revoke(&subject, None).await.unwrap();
 
     // The tombstone has to outlast the expiry of the row that it replaces.
-    let deleted = given.visitor_for(Timeouts::new(secs(2))).await;
+    let deleted = given.visitor_for(lasting(secs(2))).await;
     let was_deleted = given.delete(deleted.id).await;
 
     let idle = Timeouts::new(mins(60)).with_idle(secs(2));

@@ -8,7 +8,7 @@ use session_core::store::{Record, SessionId, SessionStore};
 use crate::case::Case;
 use crate::context::{Context, fresh_subject};
 use crate::edges::edge_ids;
-use crate::sample::{mins, set, sorted};
+use crate::sample::{lasting, mins, set, sorted};
 
 const PAGE: usize = 100;
 
@@ -113,7 +113,7 @@ async fn scan_finds_nothing_that_ended(given: Context) {
 }
 
 async fn scan_finds_nothing_that_expired(given: Context) {
-    let expired = given.visitor_for(Timeouts::new(mins(1))).await.id;
+    let expired = given.visitor_for(lasting(mins(1))).await.id;
     let live = given.visitor().await.id;
     given.advance(mins(1));
 

@@ -4,7 +4,6 @@ use std::collections::HashSet;
 
 use fastrand::Rng;
 use futures_util::future::join_all;
-use session_core::Timeouts;
 use session_core::store::feed::{Feed, FeedItem};
 use session_core::store::{Change, Remember, SessionId, SharedStore};
 
@@ -13,7 +12,9 @@ use super::purge::purge_all;
 use crate::case::Case;
 use crate::context::{Context, fresh_id, fresh_secret, fresh_subject};
 use crate::expect::{ExpectAdmission, ExpectLoaded};
-use crate::sample::{millis, mins, promote, renew, renew_softly, secs, set, sorted, touch};
+use crate::sample::{
+    lasting, millis, mins, promote, renew, renew_softly, secs, set, sorted, touch,
+};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -205,7 +206,7 @@ async fn watch_tells_of_no_expiry(given: Context) {
     let mut feed = watch(given.store(), &mut given.rng()).await;
     let mut ids = Vec::new();
     for _ in 0..3 {
-        ids.push(given.visitor_for(Timeouts::new(mins(1))).await.id);
+        ids.push(given.visitor_for(lasting(mins(1))).await.id);
     }
 
     given.advance(mins(1) + millis(1));

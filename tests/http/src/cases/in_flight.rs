@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{Response, StatusCode};
+use http::{Response, StatusCode, request};
 use hyper::body::Incoming;
-use session_core::SessionError;
+use session_core::{LinkPurpose, SessionError, SessionHandle};
 use session_http::WhenEnded;
+use test_example::User;
 use test_intercept::Verb;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Notify, Semaphore, oneshot};
 
 use super::races::around;
 use crate::client::{assert_problem, cookie, get, post, set_cookies, text, with};
@@ -23,6 +24,9 @@ pub(super) fn cases() -> Vec<Case> {
         a_signed_out_user_gets_a_new_session_with_the_next_request,
         of_a_request_whose_client_went_away_nothing_is_committed,
         a_sign_in_goes_on_when_its_client_goes_away,
+        a_handler_that_has_taken_a_value_goes_on_when_its_client_goes_away,
+        a_handler_that_has_spent_a_link_goes_on_when_its_client_goes_away,
+        a_change_of_password_goes_on_when_its_client_goes_away,
         a_clone_that_outlives_the_response_can_no_longer_write,
         a_user_stays_signed_in_until_their_upload_ends,
         a_script_that_polls_keeps_nobody_signed_in,
@@ -126,6 +130,101 @@ async fn a_sign_in_goes_on_when_its_client_goes_away(given: Given) {
     while world.how_many("alice").await == 0 {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
+}
+
+/// Lets a handler make its client close the connection.
+struct Client(oneshot::Sender<()>);
+
+impl Client {
+    /// Returns once the server has dropped the request, and another task has taken it over.
+    async fn disconnect(self) {
+        let task = tokio::task::try_id();
+        self.0.send(()).unwrap();
+        while tokio::task::try_id() == task {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+}
+
+/// Plays a request whose handler disconnects its client, and waits for the handler to succeed.
+async fn play_without_client<F>(
+    world: &World,
+    request: request::Builder,
+    handler: impl FnOnce(SessionHandle, Client) -> F + Send + 'static,
+) where
+    F: Future<Output = Result<(), SessionError>> + Send + 'static,
+{
+    let (disconnect, disconnected) = oneshot::channel();
+    let (finish, finished) = oneshot::channel();
+    let response = world.play(request, async move |session| {
+        let result = handler(session, Client(disconnect)).await;
+        finish.send(result).unwrap();
+        StatusCode::OK
+    });
+
+    tokio::select! {
+        _ = response => unreachable!("the handler waits for its client to leave"),
+        _ = disconnected => {}
+    }
+    finished.await.expect("a handler that finishes").unwrap();
+}
+
+async fn a_handler_that_has_taken_a_value_goes_on_when_its_client_goes_away(given: Given) {
+    let world = given.world().await;
+    for request in [post("/"), get("/"), post("/twice"), post("/guarded")] {
+        let visitor = world.visitor().await;
+
+        play_without_client(&world, with(request, &visitor), async |session, client| {
+            assert_eq!(session.take::<u32>("n").await?, Some(1));
+            client.disconnect().await;
+            session.insert("n", &2).await
+        })
+        .await;
+
+        // The commit follows the handler.
+        while world.n(&visitor).await != Some(2) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+}
+
+async fn a_handler_that_has_spent_a_link_goes_on_when_its_client_goes_away(given: Given) {
+    const RESET: LinkPurpose<User> =
+        LinkPurpose::new("reset", Duration::from_secs(60), |user| &user.email);
+    let world = given.with_users().world().await;
+    let alice = world.signed_in("alice").await;
+    let user = User::new("alice");
+    let token = world.sessions.issue_link(RESET, &user).await.unwrap();
+
+    let db = world.db.clone();
+    play_without_client(&world, post("/"), async move |session, client| {
+        let user = session.spend_link(RESET, &token).await?;
+        client.disconnect().await;
+        db.set_password_hash(&user.name, "new").await.unwrap();
+        Ok(())
+    })
+    .await;
+
+    assert_eq!(world.subject(&alice).await, None);
+}
+
+async fn a_change_of_password_goes_on_when_its_client_goes_away(given: Given) {
+    let world = given.with_users().world().await;
+    world.signed_in("alice").await;
+    let laptop = world.signed_in("alice").await;
+
+    let (db, request) = (world.db.clone(), with(post("/"), &laptop));
+    play_without_client(&world, request, async move |session, client| {
+        let save = async {
+            client.disconnect().await;
+            db.set_password_hash("alice", "new").await
+        };
+        session.change_password(save).await
+    })
+    .await;
+
+    assert_eq!(world.db.change("alice", |_| {}).password_hash, "new");
+    assert_eq!(world.how_many("alice").await, 1);
 }
 
 async fn a_clone_that_outlives_the_response_can_no_longer_write(given: Given) {

@@ -15,6 +15,7 @@ pub(super) fn cases() -> Vec<Case> {
         another_site_replaces_no_cookie_behind_a_proxy_that_replaces_the_host,
         no_header_removes_secure,
         a_development_site_has_a_cookie_that_safari_keeps,
+        a_saved_sign_in_keeps_working_on_a_development_site_until_it_is_idle,
         a_development_site_refuses_what_only_production_gets,
         the_path_may_be_stripped_or_nested,
         a_route_outside_the_cookies_path_replaces_no_cookie_on_a_site_without_a_path,
@@ -105,6 +106,27 @@ async fn no_header_removes_secure(given: Given) {
         set.starts_with("__Host-id=") && set.contains("; Secure"),
         "{set}"
     );
+}
+
+/// As in an end-to-end suite, where each test starts a browser with a copy of one cookie.
+async fn a_saved_sign_in_keeps_working_on_a_development_site_until_it_is_idle(given: Given) {
+    let world = at(&given, "http://localhost:3000").await;
+    let saved = cookie(&world.play(post_to("localhost:3000"), as_alice).await).unwrap();
+    let me = async |cookie: &str| {
+        let request = Request::get("/me").header("host", "localhost:3000");
+        world.request(request.header("cookie", cookie)).await
+    };
+
+    for _ in 0..4 {
+        let first_page = me(&saved).await;
+        assert_eq!(first_page.status(), 200);
+        let own = cookie(&first_page).unwrap_or_else(|| saved.clone());
+        assert_eq!(me(&own).await.status(), 200);
+        world.pass(16 * 60);
+    }
+
+    world.pass(14 * 60);
+    assert_eq!(me(&saved).await.status(), 401);
 }
 
 async fn a_development_site_has_a_cookie_that_safari_keeps(given: Given) {
