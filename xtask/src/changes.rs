@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use crate::process;
 use crate::workspace::Workspace;
-use crate::{process, releases};
 
 /// The branches into which a change may be merged. The first that exists counts.
 const BRANCHES: [&str; 4] = ["origin/HEAD", "origin/main", "main", "HEAD"];
@@ -24,13 +24,9 @@ pub(crate) fn packages(workspace: &Workspace) -> Result<BTreeSet<String>, String
     Ok(owners.collect())
 }
 
-/// The files that differ from the last recorded release, or `None` if git cannot tell.
-pub(crate) fn unreleased(root: &Path) -> Option<Vec<PathBuf>> {
-    let releases = releases::recorded_names(root).ok()?;
-    let mut newest = vec!["rev-list", "--topo-order", "--max-count=1"];
-    newest.extend(releases.iter().map(String::as_str));
-
-    let files = files_since(root, &commit(root, &newest)?).ok()?;
+/// The files that differ from a release, or `None` if git cannot tell.
+pub(crate) fn unreleased(root: &Path, release: &str) -> Option<Vec<PathBuf>> {
+    let files = files_since(root, release).ok()?;
     Some(files.iter().map(|file| root.join(file)).collect())
 }
 
@@ -117,14 +113,10 @@ mod tests {
         let changed = files(&root).expect("a checkout");
         assert_eq!(changed, ["edited", "moved", "renamed", "new"]);
 
-        // Two branches stand in for releases, of which `work` is the newer.
-        assert_eq!(unreleased(&root), None);
-        git(&root, &["branch", "zero", "work~"]).expect("a branch");
-        for release in ["work", "zero"] {
-            fs::create_dir_all(root.join(releases::STORED).join(release)).expect("a folder");
-        }
+        // A branch stands in for a release.
+        assert_eq!(unreleased(&root, "v0.0.0"), None);
         let expected = vec![root.join("edited"), root.join("new")];
-        assert_eq!(unreleased(&root), Some(expected));
+        assert_eq!(unreleased(&root, "work"), Some(expected));
         fs::remove_dir_all(root).expect("removed");
     }
 }

@@ -80,10 +80,6 @@ pub(crate) fn linted_test(workspace: &Workspace) -> Command {
 pub(crate) fn cargo_test(context: &Context) -> Command {
     let mut command = linted_test(&context.workspace);
     command.args(["--workspace", "--all-features"]);
-    // It adds the examples of all recorded releases to the build.
-    if context.tier == Tier::Release {
-        command.env(Tier::VARIABLE, Tier::Release.name());
-    }
     command
 }
 

@@ -115,7 +115,7 @@ pub(crate) fn test(options: &Options) -> Result<bool, String> {
         Ok(changed) => context.changed = changed,
         Err(why) => println!("no package counts as changed: {why}"),
     }
-    context.unreleased = changes::unreleased(&context.workspace.root);
+    context.unreleased = changes::unreleased(&context.workspace.root, crate::releases::LAST);
     if !context.changed.is_empty() {
         let names: Vec<_> = context.changed.iter().map(String::as_str).collect();
         println!("changed: {}", names.join(", "));
