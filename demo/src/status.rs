@@ -10,18 +10,15 @@ use crate::app::App;
 use crate::problem::{Kind, Problem};
 use crate::recorder;
 
-/// Responds with 200 if the program can handle requests that use a session, and otherwise 503 with
-/// the reason.
+/// Responds with 200 if the program can handle requests that use a session, and otherwise 503.
 pub(crate) async fn healthz(State(app): State<App>) -> Response {
     if *app.stopping().borrow() {
         return Problem::new(Kind::NotReady, "the server is stopping").into_response();
     }
-    let health = app.sessions().health().await;
-    if health.is_ready {
-        health.to_string().into_response()
-    } else {
-        Problem::new(Kind::NotReady, health.problems.join("; ")).into_response()
+    if !app.sessions().health().await.is_ready {
+        return Problem::new(Kind::NotReady, "the log says why").into_response();
     }
+    "ready\n".into_response()
 }
 
 /// Returns the metrics in the format that Prometheus reads.

@@ -17,6 +17,11 @@ pub(crate) enum Reply {
     Count(u64),
     /// Roughly the number of sessions, while they are being counted.
     Estimate(u64),
+    /// The server's readiness for requests that use a session, and its problems.
+    Health {
+        is_ready: bool,
+        problems: Vec<String>,
+    },
     /// A progress report. The next one replaces it.
     Progress(String),
     /// A part of the request that failed, although the rest succeeded.

@@ -29,11 +29,9 @@ pub(crate) enum Request {
         target: Target,
         #[serde(rename = "by")]
         author: Author,
-        /// `true` if the command can read progress reports, which older releases cannot.
-        #[serde(default)]
-        progress: bool,
     },
     Purge,
+    Health,
     /// Gives up on a node of a cluster.
     Forget {
         node: String,
@@ -47,8 +45,6 @@ pub(crate) enum Target {
     These(Vec<SessionId>),
     User(String),
     Everybody,
-    /// A variant rather than a flag, which an application of an older release would ignore, ending
-    /// the visitors' sessions too.
     AllButVisitors,
 }
 

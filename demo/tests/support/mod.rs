@@ -21,10 +21,14 @@ pub(crate) const HTML: &str = "text/html; charset=utf-8";
 /// The timeout of a single step of a test: a guard against hangs.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 
+const ADMIN_SOCKET: &str = "admin";
+
 /// The demo in a process of its own, on a port of its own. The process is killed on drop.
 pub(crate) struct Server {
     process: Application,
     pub(crate) base: String,
+    /// The folder of its admin socket.
+    admin: tempfile::TempDir,
 }
 
 impl Server {
@@ -53,9 +57,22 @@ impl Server {
     /// Does the same as [`Server::start_in`] with this program, which may be the demo of another
     /// release.
     pub(crate) fn run(program: &Path, place: &Path, flags: &[&str]) -> Self {
-        let mut process = Application::start(Command::new(program).args(flags).current_dir(place));
+        let mut command = Command::new(program);
+        command.args(flags).current_dir(place);
+
+        let admin = tempfile::tempdir().unwrap();
+        if cfg!(unix) {
+            let socket = admin.path().join(ADMIN_SOCKET);
+            command.arg("--admin-socket").arg(socket);
+        }
+
+        let mut process = Application::start(&mut command);
         let base = process.address();
-        Self { process, base }
+        Self {
+            process,
+            base,
+            admin,
+        }
     }
 
     /// Returns a new client with a cookie store of its own.
@@ -70,9 +87,25 @@ impl Server {
         client
     }
 
+    /// Returns the status of `/healthz`, and the report that `sessions health` gets.
+    #[cfg(unix)]
     pub(crate) async fn health(&self) -> (StatusCode, String) {
+        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
         let response = self.client().fetch("/healthz").await;
-        (response.status(), response.text().await.unwrap())
+        let status = response.status();
+        let public = response.text().await.unwrap();
+        assert!(
+            public == "ready\n" || public.contains("the log says why"),
+            "{public}"
+        );
+
+        let path = self.admin.path().join(ADMIN_SOCKET);
+        let mut socket = tokio::net::UnixStream::connect(path).await.unwrap();
+        socket.write_all(b"\"health\"\n").await.unwrap();
+        let mut report = String::new();
+        socket.read_to_string(&mut report).await.unwrap();
+        (status, report)
     }
 
     pub(crate) async fn until_logged(&self, text: &str) {

@@ -98,6 +98,15 @@ pub(super) fn user(name: &str, hidden: Hidden) -> Result<Subject, Failure> {
     Ok(Subject::new(name).map_err(SessionError::from)?)
 }
 
+/// Refuses a store that is encrypted.
+pub(super) fn require_none(hidden: Hidden) -> Result<(), Failure> {
+    if hidden != Hidden::Nothing {
+        let why = format!("the store is encrypted: {ADVICE}");
+        return Err(Failure::Refused(why));
+    }
+    Ok(())
+}
+
 /// Refuses `contents` that are hidden. Without them, warns of what the reply lacks.
 pub(super) async fn refuse_or_warn(
     hidden: Hidden,

@@ -27,7 +27,6 @@ impl Admin {
         &self,
         target: Target,
         author: &Author,
-        progress: bool,
         replies: &Sender<Reply>,
     ) -> Result<u64, Failure> {
         // Whatever is done through `staff` is attributed to the administrator.
@@ -38,9 +37,9 @@ impl Admin {
 
         match target {
             Target::These(ids) => self.end_ids(&staff, ids, replies).await,
-            Target::User(name) => staff.end_user(&name, progress, replies).await,
-            Target::Everybody => staff.end_all(Visitors::End, progress, replies).await,
-            Target::AllButVisitors => staff.end_all(Visitors::Spare, progress, replies).await,
+            Target::User(name) => staff.end_user(&name, replies).await,
+            Target::Everybody => staff.end_all(Visitors::End, replies).await,
+            Target::AllButVisitors => staff.end_all(Visitors::Spare, replies).await,
         }
     }
 
@@ -96,20 +95,11 @@ impl Admin {
         Ok(if is_ended { ended } else { Vec::new() })
     }
 
-    async fn end_user(
-        &self,
-        name: &str,
-        progress: bool,
-        replies: &Sender<Reply>,
-    ) -> Result<u64, Failure> {
+    async fn end_user(&self, name: &str, replies: &Sender<Reply>) -> Result<u64, Failure> {
         let (user, ended) = self.sign_out(name).await?;
         if ended.is_empty() && self.is_external {
-            if progress {
-                send_progress(
-                    replies,
-                    "no sessions found yet; checking for encrypted user names",
-                );
-            }
+            let step = "no sessions found yet; checking for encrypted user names";
+            send_progress(replies, step);
             self.refuse_aliases(&user).await?;
         }
 

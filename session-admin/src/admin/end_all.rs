@@ -76,7 +76,6 @@ impl Admin {
     pub(super) async fn end_all(
         &self,
         visitors: Visitors,
-        progress: bool,
         replies: &Sender<Reply>,
     ) -> Result<u64, Failure> {
         // Unlike `Sessions::all`, the store also lists what no request could open here.
@@ -91,7 +90,7 @@ impl Admin {
         }
         self.report_start(replies).await;
 
-        let total = if progress && visitors == Visitors::End {
+        let total = if visitors == Visitors::End {
             timeout(ESTIMATE_TIMEOUT, self.estimate())
                 .await
                 .ok()
@@ -99,11 +98,7 @@ impl Admin {
         } else {
             None
         };
-        let on_progress = |ended| {
-            if progress {
-                send_progress(replies, &progress_text(ended, total));
-            }
-        };
+        let on_progress = |ended| send_progress(replies, &progress_text(ended, total));
 
         for pass in [Pass::Users, Pass::Others, Pass::Last] {
             if self.is_clock_in_doubt().await {

@@ -74,17 +74,34 @@ impl Admin {
             Request::Count { user: Some(user) } => {
                 number(self.ids_of(&user, false, replies).await?.len())
             }
-            Request::End {
-                target,
-                author,
-                progress,
-            } => self.end(target, &author, progress, replies).await?,
+            Request::End { target, author } => self.end(target, &author, replies).await?,
+            Request::Health => return self.health(replies).await,
             Request::Purge => number(self.sessions.purge_expired().await?),
             // The count is the one node that was forgotten.
             Request::Forget { node } => self.forget_node(&node).await.map(|()| 1)?,
         };
 
         reply(replies, Reply::Count(count)).await
+    }
+
+    /// Reports the problems that `/healthz` keeps to itself, and fails if it would.
+    async fn health(&self, replies: &Sender<Reply>) -> Result<(), Failure> {
+        // Without the key, the command would report its own lack of it as the site's problem.
+        if self.is_external {
+            encryption::require_none(self.hidden().await?)?;
+        }
+
+        let health = self.sessions.health().await;
+        let report = Reply::Health {
+            is_ready: health.is_ready,
+            problems: health.problems,
+        };
+        reply(replies, report).await?;
+
+        if !health.is_ready {
+            return Err(Failure::Store("not ready".to_owned()));
+        }
+        Ok(())
     }
 
     async fn forget_node(&self, node: &str) -> Result<(), Failure> {

@@ -47,7 +47,7 @@ Exit codes:
   0 success
   1 session, user or node not found
   2 refused: check the arguments, URL, credentials and certificates
-  3 the store failed";
+  3 the store failed, or is not ready";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Action {
@@ -92,6 +92,11 @@ pub(super) enum Action {
         #[arg(long, conflicts_with = "user")]
         all: bool,
     },
+    /// Says whether sessions can be served, and lists the problems
+    ///
+    /// With --store app:PATH, it explains that server's answer to /healthz. With the URL of a
+    /// store, it checks the store from this machine.
+    Health,
     /// Removes expired sessions now
     ///
     /// The application does this itself every minute, and notifies its observers of each expired
@@ -201,11 +206,11 @@ impl Action {
             },
             Self::Forget { node } => Request::Forget { node: node.clone() },
             Self::Purge => Request::Purge,
+            Self::Health => Request::Health,
             Self::Count { user } => Request::Count { user: user.clone() },
             Self::End(end) => Request::End {
                 target: end.target(),
                 author: Author::here(end.by.clone(), end.reason.clone()),
-                progress: true,
             },
             Self::Migrate { .. } => return None,
         })

@@ -191,6 +191,7 @@ async fn print_replies(
                 printer.session(&session)?;
             }
             Reply::Count(count) => printer.count(count)?,
+            Reply::Health { is_ready, problems } => printer.health(is_ready, &problems)?,
             Reply::Estimate(count) => print::note(&format!(
                 "about {count} sessions; computing the exact count"
             )),
@@ -238,7 +239,11 @@ async fn count(source: &Source, target: &Target) -> Result<Option<u64>, Failure>
             Reply::Count(count) => return Ok(Some(count)),
             Reply::Failed(failure) => return Err(failure),
             Reply::Done => return Ok(None),
-            Reply::Session(_) | Reply::Estimate(_) | Reply::Progress(_) | Reply::Warning(_) => {}
+            Reply::Session(_)
+            | Reply::Health { .. }
+            | Reply::Estimate(_)
+            | Reply::Progress(_)
+            | Reply::Warning(_) => {}
         }
     }
 }

@@ -57,6 +57,21 @@ impl<'a> Printer<'a> {
         }
     }
 
+    pub(super) fn health(&mut self, is_ready: bool, problems: &[String]) -> Result<(), Failure> {
+        if self.json {
+            let report = serde_json::json!({"ready": is_ready, "problems": problems});
+            self.line(&escaped_json(&report.to_string()))?;
+        } else {
+            self.line(if is_ready { "ready" } else { "not ready" })?;
+            for problem in problems {
+                self.line(&escaped(problem))?;
+            }
+        }
+
+        // The report comes before the error that follows it.
+        self.finish()
+    }
+
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         if self.is_first && !self.json && matches!(self.action, Action::List { .. }) {
             note("no matching sessions");

@@ -9,6 +9,7 @@ use session_core::adapter::{HandlerOutcome, Presented};
 use session_core::store::{Remember, SessionStore as _};
 use session_core::{BoxError, LinkPurpose, SessionError, SessionHandle, Sessions, Subject, Users};
 use store_memory::MemoryStore;
+use test_servers::RedisServer;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
 use crate::support::{id_of, run, sign_in, socket};
@@ -117,29 +118,43 @@ async fn a_socket_may_be_spelled_like_any_other_url() {
     }
 }
 
-/// The command of an earlier release would fail on a reply that it does not know.
 #[tokio::test]
-async fn progress_is_sent_only_to_a_command_that_asks_for_it() {
+async fn ending_everybody_reports_its_progress() {
     let sessions = Sessions::new(MemoryStore::new());
-    let earlier = json!({"end": {"whose": "everybody", "by": {"name": "root"}}});
-    let mut current = earlier.clone();
-    current["end"]["progress"] = true.into();
-    for (request, has_progress) in [(earlier, false), (current, true)] {
-        for user in 0..300 {
-            sign_in(&sessions, &user.to_string()).await;
-        }
-        let lines = session_admin::carry_out(sessions.clone(), false, &request.to_string())
-            .await
-            .unwrap();
-
-        let (progress, last) = lines.split_at(lines.len() - 2);
-        assert_eq!(last, [r#"{"count":300}"#, r#""done""#]);
-        let complete = r#"{"progress":"300 of about 300 sessions ended"}"#;
-        assert_eq!(
-            progress.last().map(String::as_str),
-            has_progress.then_some(complete)
-        );
+    for user in 0..300 {
+        sign_in(&sessions, &user.to_string()).await;
     }
+
+    let request = json!({"end": {"whose": "everybody", "by": {"name": "root"}}});
+    let lines = session_admin::carry_out(sessions, false, &request.to_string())
+        .await
+        .unwrap();
+
+    let complete = r#"{"progress":"300 of about 300 sessions ended"}"#;
+    let last = &lines[lines.len() - 3..];
+    assert_eq!(last, [complete, r#"{"count":300}"#, r#""done""#]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn health_names_the_problems_of_a_server() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut redis = RedisServer::start(&[]);
+    let store = store_url::open(&redis.url()).await.unwrap();
+    let admin_server = AdminServer::new(Sessions::new(store));
+    let _listening = admin_server.listen(folder.path().join("s")).await.unwrap();
+    let url = &socket(folder.path(), "s");
+    run(url, &["health"]).assert_prints("ready\n");
+    run(&redis.url(), &["health"]).assert_prints("ready\n");
+
+    redis.kill();
+    let down = run(url, &["health"]);
+    assert_eq!(down.code, 3);
+    assert!(down.stdout.starts_with("not ready\n"), "{}", down.stdout);
+    assert!(down.stdout.contains("out of reach"), "{}", down.stdout);
+
+    let json: serde_json::Value = run(url, &["health", "--json"]).stdout.parse().unwrap();
+    assert_eq!(json["ready"], false);
+    assert_eq!(json["problems"].as_array().unwrap().len(), 1);
 }
 
 #[tokio::test]
@@ -155,7 +170,7 @@ async fn a_slow_end_shows_its_progress() {
     let shown = tokio::time::timeout(Duration::from_secs(60), async {
         let (reader, mut writer) = application.accept().await.unwrap().0.into_split();
         let request = BufReader::new(reader).lines().next_line().await.unwrap();
-        assert!(request.unwrap().contains(r#""progress":true"#));
+        assert!(request.unwrap().contains("everybody"));
         writer
             .write_all(b"{\"progress\":\"half\"}\n")
             .await

@@ -24,9 +24,10 @@ use crate::support::{run, sign_in, socket};
 /// Runs `end --all` as on the store itself, and returns the replies.
 pub(crate) async fn end_all(sessions: &Sessions) -> Vec<String> {
     let request = r#"{"end": {"whose": "everybody", "by": {"name": "root"}}}"#;
-    session_admin::carry_out(sessions.clone(), true, request)
-        .await
-        .unwrap()
+    let replies = session_admin::carry_out(sessions.clone(), true, request);
+    let mut replies = replies.await.unwrap();
+    replies.retain(|reply| !reply.starts_with(r#"{"progress""#));
+    replies
 }
 
 async fn pending_sign_in(sessions: &Sessions) -> SessionHandle {

@@ -4,14 +4,18 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use http::{Response, StatusCode};
 use session_core::Health;
 
-/// Returns the response to a health check: 200 if the server is ready, otherwise 503, with the
-/// problems as plain text.
+/// Returns the response to a health check: 200 if the server is ready, otherwise 503. Anybody
+/// may ask, so it names no problem.
 #[must_use]
 pub fn health_response(health: &Health) -> Response<String> {
-    let mut response = Response::new(health.to_string());
-    if !health.is_ready {
-        *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-    }
+    let (status, text) = if health.is_ready {
+        (StatusCode::OK, "ready\n")
+    } else {
+        (StatusCode::SERVICE_UNAVAILABLE, "not ready\n")
+    };
+
+    let mut response = Response::new(text.to_owned());
+    *response.status_mut() = status;
 
     let headers = response.headers_mut();
     let text = HeaderValue::from_static("text/plain; charset=utf-8");

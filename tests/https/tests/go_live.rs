@@ -136,7 +136,7 @@ async fn a_user_signs_in_over_tls_and_both_servers_know_them() {
         &["-XPOST", "-HOrigin: https://other.example"],
         &["403 Forbidden"],
     );
-    live.expect("/healthz", &[], &["404 Not Found"]);
+    live.expect("/healthz", &[], &["200 OK", "\r\n\r\nready\n"]);
 
     let origin = format!("-HOrigin: {}", live.site.url("/").trim_end_matches('/'));
     let upgraded = r#"[Some("upgrade"), Some("websocket")]"#;

@@ -45,7 +45,8 @@ impl Sessions {
     /// Checks whether this server can serve requests that use a session, and if not, why. Takes at
     /// most four seconds.
     ///
-    /// The adapters have a handler for it, `healthz`.
+    /// The adapters' handler `healthz` tells anybody the first, and the command `sessions health`
+    /// tells operators both.
     ///
     /// ```
     /// # use session_core::Sessions;
