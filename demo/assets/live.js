@@ -1,23 +1,17 @@
-// The live part of the panel, and a guard against double clicks. All pages also work without this script.
+// The live part of the panel. All pages also work without this script.
 "use strict";
 
 (() => {
   const MAX_EVENTS = 12;
-  const RESUBMIT_AFTER_MS = 20_000;
 
   // Reloads a page that the browser restored from its cache, because its content may be out of date.
   addEventListener("pageshow", (event) => {
     if (event.persisted) location.reload();
   });
 
-  // For a second submit, the browser would discard the first response and its cookie. Only in the
-  // cart does every click count.
-  let submittedAt = 0;
-  addEventListener("submit", (event) => {
-    if (event.target.matches("[action='/cart']")) return;
-
-    if (Date.now() - submittedAt < RESUBMIT_AFTER_MS) event.preventDefault();
-    else submittedAt = Date.now();
+  // In the cart every click counts, so keep it from the script against double clicks.
+  document.addEventListener("submit", (event) => {
+    if (event.target.matches("[action='/cart']")) event.stopPropagation();
   });
 
   const panel = document.querySelector("aside.panel[data-live]");

@@ -30,9 +30,14 @@ pub(crate) use asset;
 pub(crate) const STYLE: Asset = asset!("style.css", "text/css; charset=utf-8");
 pub(crate) const ICON: Asset = asset!("icon.svg", "image/svg+xml");
 /// The files of the shop.
-pub(crate) const SHOP: [Asset; 3] = [
+pub(crate) const SHOP: [Asset; 4] = [
     STYLE,
     asset!("live.js", "text/javascript; charset=utf-8"),
+    Asset {
+        name: "submit-once.js",
+        kind: "text/javascript; charset=utf-8",
+        text: session_tower::SUBMIT_ONCE,
+    },
     ICON,
 ];
 

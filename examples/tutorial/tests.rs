@@ -29,13 +29,6 @@ fn the_guide_shows_the_files_that_are_tested() {
     assert_eq!(tests, include_str!("testing.rs"));
 }
 
-/// The browser's tests run the script in these two files.
-#[test]
-fn the_guard_against_double_clicks_is_the_one_that_is_tested() {
-    assert!(include_str!("../accounts/guards.rs").contains(SUBMIT_ONCE));
-    assert!(include_str!("../tests/once/printed.rs").contains(SUBMIT_ONCE));
-}
-
 async fn start() -> (tempfile::TempDir, session_tower::testing::TestApp) {
     let (folder, file, store) = crate::database().await;
     let db = Db(SqlitePool::connect(&format!("sqlite:{file}"))

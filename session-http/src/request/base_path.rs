@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 
 use crate::request::head::Head;
-use crate::site::Site;
 use crate::transport::Transport;
 
 /// Brings a base path into its normal form: empty, or with a slash at its beginning and none at its
@@ -45,9 +44,9 @@ impl Transport {
             return of_page(&stripped, page);
         }
 
-        match self.site().and_then(|site| site.start_page(page)) {
+        match self.site.start_page(page) {
             Some(start_page) => Cow::Owned(start_page),
-            None => of_page(self.site_path(), page),
+            None => of_page(self.site.base_path(), page),
         }
     }
 
@@ -56,7 +55,7 @@ impl Transport {
         match self.stripped_path(head) {
             Some(stripped) => in_browser(&stripped, target),
             // The site's path is still there if the router nests it, and gone if a proxy strips it.
-            None => of_page(self.site_path(), target),
+            None => of_page(self.site.base_path(), target),
         }
     }
 
@@ -64,7 +63,7 @@ impl Transport {
     pub(crate) fn home(&self, head: &Head) -> String {
         match self.stripped_path(head) {
             Some(stripped) => format!("{stripped}/"),
-            None => self.site().map_or("/", Site::home).to_owned(),
+            None => self.site.home().to_owned(),
         }
     }
 
@@ -76,10 +75,6 @@ impl Transport {
             None if self.base_path.is_empty() => None,
             None => Some(Cow::Borrowed(&self.base_path)),
         }
-    }
-
-    fn site_path(&self) -> &str {
-        self.site().map_or("", Site::base_path)
     }
 }
 

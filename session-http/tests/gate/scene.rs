@@ -10,7 +10,7 @@ use session_core::{
     Adopted, Adoption, LinkPurpose, ManualClock, ProviderSession, SessionError, SessionHandle,
     SessionId, Sessions, Timeouts,
 };
-use session_http::{Binding, CookieOptions, PreviousCookie, Transport};
+use session_http::{Binding, CookieOptions, PreviousCookie, Site, Transport};
 use session_token::{Secret, TokenResponse, Tokens};
 use store_memory::MemoryStore;
 use test_example::{Db, User};
@@ -77,10 +77,11 @@ fn transport(credential: Credential, sessions: &Sessions) -> Transport {
         PreviousCookie::new("legacy"),
         Adoption::new(60 * MINUTE, find),
     );
+    let transport = Transport::for_site(&Site::new("https://example.com").unwrap());
     match credential {
-        Credential::BoundCookie => Transport::new().with_binding(Binding::new()),
-        Credential::LegacyCookie => Transport::new().with_adoption(sessions, legacy, adoption),
-        _ => Transport::new(),
+        Credential::BoundCookie => transport.with_binding(Binding::new()),
+        Credential::LegacyCookie => transport.with_adoption(sessions, legacy, adoption),
+        _ => transport,
     }
 }
 

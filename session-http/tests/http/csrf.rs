@@ -6,10 +6,9 @@ use session_core::adapter::{HandlerOutcome, RequestOrigin};
 use session_core::{SessionError, SessionHandle, SignIn};
 use session_http::{
     CookieOptions, CrossOrigin, OriginVerdict, Problem, RequestHead, SameOrigin, SameSite,
-    Transport,
 };
 
-use crate::world::{World, as_alice, own, sign_out, with_token, write};
+use crate::world::{World, as_alice, own, sign_out, transport, with_token, write};
 
 const ALLOWED: OriginVerdict = OriginVerdict::Allowed;
 const UNPROVEN: OriginVerdict = OriginVerdict::NeedsCsrfToken;
@@ -177,10 +176,8 @@ fn what_a_proxy_says_is_trusted_only_if_there_is_one() {
 
 #[test]
 fn an_api_client_may_send_json_without_a_csrf_token_if_the_application_allows_it() {
-    let (strict, open) = (
-        SameOrigin::new(),
-        SameOrigin::new().with_json_programs(true),
-    );
+    let strict = SameOrigin::new().with_check_on_all_routes(true);
+    let open = strict.clone().with_json_programs(true);
     let json = || post().header("content-type", "application/json");
     assert_eq!(judge(&strict, json()), UNPROVEN);
     assert_eq!(judge(&open, json()), ALLOWED);
@@ -240,7 +237,7 @@ async fn guarded(world: &World, request: request::Builder) -> Result<(), Problem
 #[tokio::test]
 async fn a_csrf_token_in_the_header_proves_what_nothing_else_does() {
     let guard = SameOrigin::new().with_check_on_all_routes(true);
-    let world = World::with(Transport::new().with_same_origin(guard));
+    let world = World::with(transport().with_same_origin(guard));
     let token = world.signed_in("alice").await;
     let done = world.play(with_token(&token), async |_| {}).await;
     let csrf = done.session.csrf_token().await.unwrap();
@@ -301,11 +298,11 @@ async fn try_sign_in(world: &World, request: request::Builder) -> Result<(), Ses
 async fn a_sign_in_gets_the_csrf_check_by_default() {
     let world = World::new();
     assert!(try_sign_in(&world, own()).await.is_ok());
+    assert!(try_sign_in(&world, post()).await.is_ok());
     for foreign in [
-        post(),
+        post().header("origin", "null"),
         post().header("sec-fetch-site", "cross-site"),
         post().header("origin", "https://evil.example"),
-        post().header("content-type", "application/json"),
     ] {
         let refused = try_sign_in(&world, foreign).await;
         assert!(matches!(refused, Err(SessionError::CrossOrigin { .. })));

@@ -2,18 +2,18 @@
 
 use http::{HeaderValue, request};
 use session_core::Verdict;
-use session_http::{HeaderCarrier, Transport};
+use session_http::HeaderCarrier;
 
-use crate::world::{World, as_alice, get, read, sign_out, write};
+use crate::world::{World, as_alice, get, read, sign_out, transport, write};
 
 fn bearer() -> World {
     let header = HeaderCarrier::bearer("session-token").unwrap();
-    World::with(Transport::new().with_header(header))
+    World::with(transport().with_header(header))
 }
 
 fn named() -> World {
     let header = HeaderCarrier::named("Session-Token").unwrap();
-    World::with(Transport::new().with_header(header))
+    World::with(transport().with_header(header))
 }
 
 fn with_bearer(token: &str) -> request::Builder {

@@ -1,8 +1,8 @@
 //! Cookies that had another form before.
 
-use session_http::{CookieOptions, InvalidCookie, PreviousCookie, Transport};
+use session_http::{CookieOptions, InvalidCookie, PreviousCookie};
 
-use crate::world::{World, get, read, sign_out, with_token, write};
+use crate::world::{World, get, read, sign_out, transport, with_token, write};
 
 fn moved() -> World {
     World::with_cookie(
@@ -67,13 +67,13 @@ async fn a_session_moves_to_the_current_cookie_name_before_the_former_one_is_rem
     let token = world.signed_in("alice").await;
     let sid = PreviousCookie::new("sid");
     let cookie = CookieOptions::new().with_former(sid).build().unwrap();
-    world.transport = Transport::new().with_cookie(cookie);
+    world.transport = transport().with_cookie(cookie);
     let former = get().header("cookie", format!("sid={token}"));
     assert_eq!(world.play(former, read).await.set_cookies(), [""; 0]);
     world.pass(16 * 60);
     let former = get().header("cookie", format!("sid={token}"));
     let token = world.play(former, read).await.token();
-    world.transport = Transport::new();
+    world.transport = transport();
     let done = world.play(with_token(&token), read).await;
     let subject = done.subject().await;
     assert_eq!(subject.as_deref(), Some("alice"));

@@ -5,9 +5,11 @@ use std::time::Duration;
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY};
 use http::{HeaderMap, Request};
 use session_core::adapter::CommitOutcome;
-use session_http::{CookieOptions, Transport};
+use session_http::CookieOptions;
 
-use crate::world::{World, as_alice, get, nothing, own, read, sign_out, with_token, write};
+use crate::world::{
+    World, as_alice, get, nothing, own, read, sign_out, transport, with_token, write,
+};
 
 fn headers<const N: usize>(headers: [(http::HeaderName, &'static str); N]) -> HeaderMap {
     let mut map = HeaderMap::new();
@@ -186,7 +188,7 @@ async fn the_marker_of_an_endless_cache_lasts_as_long_as_a_session_can() {
 #[tokio::test]
 async fn a_sign_out_asks_the_browser_to_clear_site_data_if_the_application_wants_that() {
     for (wanted, expected) in [(true, Some(r#""cache", "storage""#)), (false, None)] {
-        let world = World::with(Transport::new().with_clear_site_data(wanted));
+        let world = World::with(transport().with_clear_site_data(wanted));
         let token = world.signed_in("alice").await;
         let done = world.play(with_token(&token), read).await;
         assert_eq!(done.headers.get("clear-site-data"), None);
@@ -212,4 +214,19 @@ async fn an_unreachable_store_changes_no_cookie_and_what_came_of_it_is_not_share
     assert_eq!(done.set_cookies(), [""; 0]);
     assert_eq!(done.cache_control(), Some("private"));
     assert_eq!(done.vary(), ["cookie"]);
+}
+
+#[tokio::test]
+async fn a_health_check_tells_only_whether_the_server_is_ready() {
+    let mut world = World::new();
+    let response = session_http::health_response(&world.sessions.health().await);
+    assert_eq!(response.status(), 200);
+    assert_eq!(response.body(), "ready\n");
+
+    world.lose_store();
+    let health = world.sessions.health().await;
+    assert!(!health.problems.is_empty());
+    let response = session_http::health_response(&health);
+    assert_eq!(response.status(), 503);
+    assert_eq!(response.body(), "not ready\n");
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use http::Request;
 use session_core::SessionError;
 use session_http::{
-    CookieOptions, InvalidSite, PreviousCookie, Problem, RequestHead, SameOrigin, SameSite,
-    SignInPage, Site, Transport,
+    CookieOptions, InvalidSite, PreviousCookie, Problem, RequestHead, SameSite, SignInPage, Site,
+    Transport,
 };
 
 use crate::world::{World, nothing, with_token};
@@ -141,13 +141,14 @@ fn a_chosen_cookie_works_in_development_and_in_production() {
 }
 
 #[tokio::test]
-async fn naming_the_address_of_a_live_site_signs_nobody_out() {
-    let mut world = World::with(Transport::new().with_same_origin(SameOrigin::for_browsers()));
+async fn changing_the_address_of_a_live_site_signs_nobody_out() {
+    let mut world = World::with(transport("https://example.com:8443"));
+    let cookie = world.transport.cookie().clone();
     let token = world.signed_in("alice").await;
 
     for address in ["https://example.com", "https://example.com/shop"] {
         world.transport = transport(address);
-        assert_eq!(world.transport.cookie(), Transport::new().cookie());
+        assert_eq!(world.transport.cookie(), &cookie);
 
         let done = world.play(with_token(&token), nothing).await;
         assert_eq!(done.subject().await.as_deref(), Some("alice"));

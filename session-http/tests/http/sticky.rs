@@ -1,18 +1,18 @@
 //! The cookie for load balancers: when a response sets it, and when it must not.
 
 use session_core::adapter::CommitOutcome;
-use session_http::{
-    CookieLifetime, CookieOptions, HeaderCarrier, InvalidCookie, Sticky, Transport,
-};
+use session_http::{CookieLifetime, CookieOptions, HeaderCarrier, InvalidCookie, Sticky};
 
-use crate::world::{Done, World, as_alice, get, nothing, own, read, sign_out, with_token, write};
+use crate::world::{
+    Done, World, as_alice, get, nothing, own, read, sign_out, transport, with_token, write,
+};
 
 const HOST: &str = "Path=/; Secure; HttpOnly; SameSite=Lax";
 const GONE: &str = "Max-Age=0; Expires=Thu, 01 Jan 1970 00:00:00 GMT";
 
 /// A server that the balancer calls `label`, with sessions of its own.
 fn server(label: &str) -> World {
-    World::with(Transport::new().with_sticky(Sticky::new(label).unwrap()))
+    World::with(transport().with_sticky(Sticky::new(label).unwrap()))
 }
 
 /// A navigation with this token, and with this `Cookie` header before it.
@@ -129,7 +129,7 @@ async fn a_request_without_a_session_gets_no_label() {
 async fn a_client_that_keeps_no_cookies_gets_no_label() {
     let header = HeaderCarrier::named("session-token").unwrap();
     let sticky = Sticky::new("b").unwrap();
-    let b = World::with(Transport::new().with_header(header).with_sticky(sticky));
+    let b = World::with(transport().with_header(header).with_sticky(sticky));
     let made = b.play(get().header("session-token", ""), write).await;
     sets_nothing(&made);
     let token = made.headers["session-token"].to_str().unwrap().to_owned();
@@ -177,7 +177,7 @@ async fn the_label_has_the_attributes_of_the_sessions_cookie_and_may_have_anothe
         .build()
         .unwrap();
     let sticky = Sticky::new("b").unwrap().with_name("app_node").unwrap();
-    let b = World::with(Transport::new().with_cookie(cookie).with_sticky(sticky));
+    let b = World::with(transport().with_cookie(cookie).with_sticky(sticky));
     let made = b.play(b.get(), write).await;
     let label =
         "app_node=b; Path=/app; Domain=example.com; Secure; HttpOnly; SameSite=Lax".to_owned();

@@ -45,7 +45,7 @@ impl<S: Send + Sync> FromRequestParts<S> for SignInQuery {
             .extensions
             .get::<Arc<Transport>>()
             .cloned()
-            .unwrap_or_default();
+            .unwrap_or_else(Transport::outside_layer);
         let head = RequestHead::from(&*parts);
         let text = parts.uri.query().unwrap_or_default();
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use session_core::{Clock as _, ManualClock, Sessions, Timeouts, Timestamp};
-use session_http::{CookieOptions, PreviousCookie, SameOrigin, Transport};
+use session_http::{CookieOptions, PreviousCookie, SameOrigin, Site, Transport};
 use store_memory::MemoryStore;
 
 use crate::program::{End, Feature, Framework, Setup, Visit};
@@ -119,8 +119,14 @@ pub(crate) fn sessions(setup: &Setup, clock: &ManualClock) -> Sessions {
     sessions.build()
 }
 
+pub(crate) fn site(setup: &Setup) -> Site {
+    let is_plain = setup.has(Feature::PlainHttp);
+    let scheme = if is_plain { "http" } else { "https" };
+    Site::allowing_http(&format!("{scheme}://{HOST}")).unwrap()
+}
+
 pub(crate) fn transport(setup: &Setup, is_partitioned: bool) -> Transport {
-    let mut transport = Transport::new();
+    let mut transport = Transport::for_site(&site(setup));
     let mut cookie = CookieOptions::new().with_partitioned(is_partitioned);
     if let Some(same_site) = setup.same_site {
         cookie = cookie.with_same_site(same_site);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::{Request, Response};
 use session_core::adapter::{HandlerOutcome, Presented, Proved, WithoutProof};
 use session_core::{ManualClock, Sessions, SignIn};
-use session_http::{Binding, RequestHead, Transport};
+use session_http::{Binding, RequestHead, Site, Transport};
 use store_memory::MemoryStore;
 
 use crate::wait;
@@ -39,7 +39,8 @@ pub fn binding(input: &[u8]) {
         else {
             return;
         };
-        let transport = Transport::new().with_binding(Binding::new());
+        let site = Site::new("https://example.com").unwrap();
+        let transport = Transport::for_site(&site).with_binding(Binding::new());
         let (exchange, session) = transport.read(&sessions, RequestHead::from(&request));
         assert!(
             !matches!(session.subject().await, Ok(Some(_))),

@@ -1,7 +1,7 @@
 //! Whole requests, from their head to the head of the response.
 
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode};
-use session_http::{OriginVerdict, RequestHead, SameOrigin, Transport};
+use session_http::{OriginVerdict, RequestHead, SameOrigin, Site, Transport};
 
 use crate::{Application, wait};
 
@@ -19,7 +19,8 @@ pub fn requests(input: &[u8]) {
             return;
         };
         let guard = SameOrigin::new().with_check_on_all_routes(true);
-        let transport = Transport::new().with_tokens(application.tokens.clone());
+        let site = Site::new("https://example.com").unwrap();
+        let transport = Transport::for_site(&site).with_tokens(application.tokens.clone());
         let transport = transport.with_same_origin(guard);
         let sessions = &application.sessions;
         let (exchange, session) = transport.read(sessions, RequestHead::from(&request));

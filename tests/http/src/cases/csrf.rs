@@ -37,7 +37,7 @@ fn foreign(path: &str) -> [request::Builder; 5] {
 
 /// SECURITY 45
 async fn another_site_signs_nobody_in(given: Given) {
-    let world = given.world().await;
+    let world = given.without_csrf_check().await;
     for request in foreign("/") {
         let response = world.play(request, as_alice).await;
         assert_eq!(set_cookies(&response), [""; 0]);
@@ -46,15 +46,15 @@ async fn another_site_signs_nobody_in(given: Given) {
     assert_eq!(world.how_many("alice").await, 0);
 }
 
-/// A sign-in without `Origin`, as `curl` or a test sends it, is refused, and says why.
+/// Without `for_browsers`, a sign-in as `curl` or a test sends it is refused, and says why.
 async fn a_refused_sign_in_says_what_is_missing(given: Given) {
-    let world = given.world().await;
+    let world = given.without_csrf_check().await;
     let enter = |request| world.play(request, as_alice);
     let refused = enter(to(Request::post("/"), "/")).await;
     let detail = detail(refused).await;
-    assert!(detail.contains("`Origin: http://`"), "{detail}");
+    assert!(detail.contains("`Sec-Fetch-Site: same-origin`"), "{detail}");
     assert!(detail.contains("for_browsers"), "{detail}");
-    let allowed = to(Request::post("/"), "/").header("origin", "http://example.com");
+    let allowed = to(Request::post("/"), "/").header("sec-fetch-site", "same-origin");
     assert_eq!(enter(allowed).await.status(), 200);
 }
 
@@ -88,7 +88,7 @@ async fn csrf_token(world: &World, cookie: &str) -> String {
 
 /// SECURITY 45
 async fn a_form_is_accepted_by_its_headers_or_by_its_csrf_token(given: Given) {
-    let world = given.world().await;
+    let world = given.without_csrf_check().await;
     let visitor = world.visitor().await;
     let csrf = csrf_token(&world, &visitor).await;
     let silent = || with(to(Request::post("/"), "/"), &visitor);
@@ -107,7 +107,7 @@ async fn a_form_is_accepted_by_its_headers_or_by_its_csrf_token(given: Given) {
 
 /// SECURITY 45
 async fn a_csrf_token_is_new_with_each_sign_in_and_belongs_to_its_session(given: Given) {
-    let world = given.world().await;
+    let world = given.without_csrf_check().await;
     let visitor = world.visitor().await;
     let before = csrf_token(&world, &visitor).await;
     let response = world.play(with(post("/"), &visitor), as_alice);

@@ -2,7 +2,7 @@
 
 use http::{StatusCode, request};
 use hyper::body::Incoming;
-use session_http::{Site, Transport};
+use session_http::{CookieOptions, SameSite, Site, Transport};
 use test_intercept::{Fault, Verb};
 
 use crate::client::{assert_problem, cookie, detail, get, post, set_cookies, text, with};
@@ -116,7 +116,12 @@ async fn a_missing_middleware_gets_a_hint(given: Given) {
 }
 
 async fn a_sign_in_from_another_machine_over_plain_http_gets_a_hint(given: Given) {
-    let world = given.world().await;
+    // This cookie is `Secure` on any site.
+    let cookie = CookieOptions::new().with_same_site(SameSite::None);
+    let cookie = cookie.build().unwrap();
+    let world = given
+        .over_plain_http(|transport| transport.with_cookie(cookie))
+        .await;
     let enter = |origin: &str| {
         let request = http::Request::post("/sign-in").header("user-agent", "Mozilla/5.0");
         let host = origin.split_once("://").unwrap().1;
@@ -126,7 +131,7 @@ async fn a_sign_in_from_another_machine_over_plain_http_gets_a_hint(given: Given
     let refused = enter("http://my-laptop:3000").await;
     assert_eq!(refused.status(), 400);
     let detail = detail(refused).await;
-    assert!(detail.contains("`Site::allowing_http`"), "{detail}");
+    assert!(detail.contains("`SameSite::None`"), "{detail}");
     for fine in ["http://localhost:3000", "https://my-laptop:3000"] {
         assert_eq!(enter(fine).await.status(), 200, "{fine}");
     }

@@ -73,7 +73,7 @@ async fn each_layer_signs_in_and_out_by_its_own_cookie(given: Given) {
 
 /// SECURITY 91
 async fn stricter_csrf_protection_inside_counts_for_its_routes(given: Given) {
-    let world = given.world().await;
+    let world = given.without_csrf_check().await;
     let alice = world.signed_in("alice").await;
     let foreign = |path| {
         let request = with(to(Request::post("/"), path), &alice);

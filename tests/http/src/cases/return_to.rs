@@ -72,7 +72,7 @@ async fn a_script_is_told_where_to_sign_in_and_a_phone_is_not(given: Given) {
 }
 
 async fn a_form_that_comes_after_the_end_leads_back_to_its_page(given: Given) {
-    let world = given.world().await;
+    let world = given.over_plain_http(|transport| transport).await;
     let form = |request: request::Builder, page: &str| {
         let request = request.header("sec-fetch-mode", "navigate");
         world.request(request.header("referer", page))

@@ -46,7 +46,9 @@ async fn cookies_that_http_2_splits_are_all_read(given: Given) {
 /// SECURITY 45
 async fn over_http_2_the_csrf_check_compares_the_origin_with_the_authority(given: Given) {
     let guard = session_http::SameOrigin::new().with_check_on_all_routes(true);
-    let world = given.with_csrf(guard).await;
+    let world = given
+        .over_plain_http(|transport| transport.with_same_origin(guard))
+        .await;
     let own = format!("http://{}", world.address);
     for (origin, status) in [(&*own, 200), ("http://evil.example", 403)] {
         let request = Request::post(format!("{own}/")).header("origin", origin);
