@@ -47,7 +47,11 @@ pub(crate) fn error(status: StatusCode, title: &str, detail: &str) -> Markup {
                 section.card {
                     p.eyebrow { (status.as_u16()) }
                     h1 { (title) }
-                    @if !detail.is_empty() { p.lead { "Details: " (detail) "." } }
+                    @if let Some(warning) = dropped_cookie::warning() {
+                        p.alert role="alert" { (warning) }
+                    } @else if !detail.is_empty() {
+                        p.lead { "Details: " (detail) "." }
+                    }
                     @if status == StatusCode::CONFLICT {
                         p { "If you clicked twice, one of the clicks went through." }
                     }
@@ -73,6 +77,7 @@ fn document(title: &str, csrf_token: Option<&str>, body: &Markup) -> Markup {
                 title { (title) " · The Tea Shelf" }
                 link rel="icon" href="/assets/icon.svg" type="image/svg+xml";
                 link rel="stylesheet" href="/assets/style.css";
+                script src="/assets/submit-once.js" {}
                 script src="/assets/live.js" defer {}
             }
 

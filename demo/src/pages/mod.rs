@@ -46,5 +46,5 @@ pub(crate) fn routes() -> Router<App> {
         .route("/support/back", post(support::stop_impersonating))
         .route("/sign-out-others", post(devices::sign_out_others))
         .route("/sign-out-everywhere", post(devices::sign_out_everywhere))
-        .route_layer(from_fn(redirect::for_browsers))
+        .route_layer(from_fn(redirect::follow))
 }

@@ -35,8 +35,6 @@ pub(crate) enum Notice {
 pub(crate) struct Query {
     #[serde(default)]
     notice: Option<Notice>,
-    #[serde(default)]
-    pub(crate) next: Option<Next>,
 }
 
 impl Query {

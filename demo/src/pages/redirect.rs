@@ -1,10 +1,8 @@
-//! Redirects that carry a notice.
-//!
-//! A browser gets a flash message and `return_to`, as it would in your application. Any other
-//! client gets `?notice=` and `next=`, because scripts for released versions read those.
+//! Redirects that carry a notice: as a flash message, or in the URL if there is no session.
 
 use axum::Extension;
 use axum::extract::Request;
+use axum::http::StatusCode;
 use axum::middleware;
 use axum::response::{IntoResponse, Redirect, Response};
 use session_core::SessionHandle;
@@ -30,52 +28,39 @@ pub(super) const fn to_sign_in(notice: Notice, next: Next) -> Destination {
     Destination::SignIn(notice, next)
 }
 
-/// The middleware that gives browsers their form of a redirect.
-pub(super) async fn for_browsers(
+/// The middleware that turns a handler's [`Destination`] into a redirect.
+pub(super) async fn follow(
     session: Session,
     request: Request,
     handler: middleware::Next,
 ) -> Response {
-    let target = request.headers().get("sec-fetch-dest");
-    let is_browser = target.is_some_and(|target| target == "document");
-
     let mut response = handler.run(request).await;
     match response.extensions_mut().remove::<Destination>() {
-        Some(destination) if is_browser => {
-            Redirect::to(&destination.for_browser(&session).await).into_response()
-        }
-        _ => response,
+        Some(destination) => Redirect::to(&destination.address(&session).await).into_response(),
+        None => response,
     }
 }
 
 impl Destination {
-    async fn for_browser(&self, session: &SessionHandle) -> String {
+    async fn address(self, session: &SessionHandle) -> String {
         match self {
+            Self::Shop => "/".to_owned(),
             Self::SignIn(Notice::SignInAgain, next) => {
                 format!("/sign-in?return_to={}&again=true", next.return_to())
             }
             Self::SignIn(notice, next) => {
                 format!("/sign-in?return_to={}&notice={notice}", next.return_to())
             }
-            Self::Page(path, notice) if try_flash(session, *notice).await => path.clone(),
-            Self::Page(..) | Self::Shop => self.with_query(),
-        }
-    }
-
-    fn with_query(&self) -> String {
-        match self {
-            Self::Shop => "/".to_owned(),
+            Self::Page(path, notice) if try_flash(session, notice).await => path,
             Self::Page(path, notice) if path.contains('?') => format!("{path}&notice={notice}"),
             Self::Page(path, notice) => format!("{path}?notice={notice}"),
-            Self::SignIn(notice, next) => format!("/sign-in?notice={notice}&next={}", next.name()),
         }
     }
 }
 
 impl IntoResponse for Destination {
     fn into_response(self) -> Response {
-        let redirect = Redirect::to(&self.with_query());
-        (Extension(self), redirect).into_response()
+        (StatusCode::SEE_OTHER, Extension(self)).into_response()
     }
 }
 

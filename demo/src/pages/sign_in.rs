@@ -27,12 +27,10 @@ pub(crate) async fn form(
 ) -> Result<Markup, Problem> {
     let Query(query) = query.unwrap_or_default();
     let visitor = Visitor::of(&session).await?;
-    let return_to = query
-        .next
-        .map_or(&*sign_in.return_to, |next| next.return_to());
+    let return_to = &sign_in.return_to;
 
     let is_own_session = visitor.subject().is_some() && visitor.actor().is_none();
-    if is_own_session && (sign_in.again || query.notice() == Some(Notice::SignInAgain)) {
+    if is_own_session && sign_in.again {
         return confirm::page(&app, &session, Next::from_return_to(return_to), false).await;
     }
 
@@ -113,8 +111,6 @@ pub(crate) struct SignInForm {
     remember: Option<String>,
     #[serde(default)]
     return_to: String,
-    /// What released versions had in place of `return_to`.
-    next: Option<Next>,
 }
 
 pub(crate) async fn sign_in(
@@ -125,10 +121,7 @@ pub(crate) async fn sign_in(
     let device = Device::Browser {
         remember: form.remember.is_some(),
     };
-    let return_to = match form.next {
-        Some(next) => next.path(),
-        None => return_path(&form.return_to),
-    };
+    let return_to = return_path(&form.return_to);
 
     let (name, password) = match form.listed.as_deref().and_then(users::find) {
         Some(user) => (&*user.name, user.password),

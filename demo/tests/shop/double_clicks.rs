@@ -8,33 +8,29 @@ use crate::support::{Client, Server};
 
 const CLICKS: usize = 8;
 const ADD_ASSAM: &str = "action=add&tea=assam";
-const ORDERED: &str = "/?notice=ordered";
+const ORDERED: &str = "Your order is on its way";
+const NOTHING_TO_ORDER: &str = "the first click placed your order";
 
 /// One browser, as a client of each of two servers.
 type Browser = [Client; 2];
 
-/// Sends a form to both servers in turn, and returns the addresses to which the responses lead.
-async fn click(browser: &Browser, path: &str, form: &str) -> Vec<String> {
+/// Sends a form to both servers in turn.
+async fn click(browser: &Browser, path: &str, form: &str) {
     let clients = browser.iter().cycle().take(CLICKS);
-    let responses = join_all(clients.map(|client| client.submit(path, form))).await;
-
-    let mut locations = Vec::new();
-    for response in responses {
+    for response in join_all(clients.map(|client| client.submit(path, form))).await {
         assert!(!response.status().is_server_error(), "{response:?}");
-        let location = response.headers().get("location");
-        locations.extend(location.map(|location| location.to_str().unwrap().to_owned()));
     }
-    locations
 }
 
-/// Does the same, and repeats it with the cookie from before. Returns how often `success` came.
+/// Does the same, and repeats it with the cookie from before. Returns how often the next page shows
+/// the notice `success`.
 async fn successes(browser: &Browser, path: &str, form: &str, success: &str) -> usize {
     let before = [browser[0].copy(), browser[1].copy()];
-    let mut locations = click(browser, path, form).await;
-    locations.extend(click(&before, path, form).await);
+    click(browser, path, form).await;
+    let shown = browser[0].text("/").await.matches(success).count();
 
-    locations.retain(|location| location == success);
-    locations.len()
+    click(&before, path, form).await;
+    shown + browser[0].text("/").await.matches(success).count()
 }
 
 #[tokio::test]
@@ -47,16 +43,14 @@ async fn the_demo_without_flags_orders_each_cart_once() {
 
 pub(crate) async fn each_cart_is_ordered_once(browser: &Browser) {
     let [client, _] = browser;
-    let mut expected = vec!["/?notice=nothing-to-order"; CLICKS - 1];
-    expected.push(ORDERED);
-
     for cart in 1..=100 {
         client.sign_in("alice").await;
         client.submit("/cart", ADD_ASSAM).await;
 
-        let mut locations = click(browser, "/check-out", "").await;
-        locations.sort();
-        assert_eq!(locations, expected, "cart {cart}");
+        click(browser, "/check-out", "").await;
+        let page = client.text("/").await;
+        let notices = [ORDERED, NOTHING_TO_ORDER].map(|notice| page.matches(notice).count());
+        assert_eq!(notices, [1, CLICKS - 1], "cart {cart}");
     }
 }
 
@@ -70,7 +64,7 @@ pub(crate) async fn other_forms_count_once(browser: &Browser) {
     assert_eq!(client.entry("cart").await, json!({"assam": CLICKS + 1}));
 
     client.sign_in("bob").await;
-    let success = "/devices?notice=signed-out-others";
+    let success = "All your other devices are signed out";
     assert_eq!(successes(browser, "/sign-out-others", "", success).await, 1);
     assert_eq!(user().await, "bob");
 
@@ -80,7 +74,7 @@ pub(crate) async fn other_forms_count_once(browser: &Browser) {
     client.sign_in("bob").await;
     client.submit("/support/act", "user=alice").await;
     assert_eq!(
-        successes(browser, "/support/back", "", "/?notice=back").await,
+        successes(browser, "/support/back", "", "The impersonation has ended").await,
         1
     );
     assert_eq!(user().await, "bob");
@@ -132,6 +126,7 @@ async fn a_cart_that_was_emptied_is_not_ordered() {
     client.submit("/cart", "action=remove&tea=assam").await;
 
     let response = client.submit("/check-out", "").await;
-    assert_eq!(response.headers()["location"], "/?notice=nothing-to-order");
+    assert_eq!(response.headers()["location"], "/");
+    assert!(client.text("/").await.contains(NOTHING_TO_ORDER));
     assert_eq!(client.entry("cart").await, Value::Null);
 }

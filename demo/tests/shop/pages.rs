@@ -63,7 +63,7 @@ async fn a_visitor_shops_signs_in_orders_and_signs_out() {
     let devices = send(
         &client,
         "/sign-in",
-        "user=alice&password=wonderland&next=devices",
+        "user=alice&password=wonderland&return_to=/devices",
     )
     .await;
     assert!(devices.contains("<strong id=\"who\">alice</strong>"));
@@ -95,7 +95,7 @@ async fn private_pages_require_a_sign_in_and_are_not_cached() {
     let response = client.fetch("/devices").await;
     assert_eq!(
         location(&response),
-        "/sign-in?notice=sign-in-first&next=devices"
+        "/sign-in?return_to=/devices&notice=sign-in-first"
     );
     for path in [
         "/sign-out-others",
@@ -105,7 +105,7 @@ async fn private_pages_require_a_sign_in_and_are_not_cached() {
     ] {
         let response = client.submit(path, "").await;
         assert!(
-            location(&response).starts_with("/sign-in?notice=sign-in-first"),
+            location(&response).ends_with("&notice=sign-in-first"),
             "{path}"
         );
     }
@@ -184,7 +184,6 @@ async fn a_notice_is_not_listed_among_the_entries() {
     let server = Server::lab();
     let client = server.client();
     let request = client.form("/sign-in", "user=alice&password=wonderland");
-    let request = request.header("sec-fetch-dest", "document");
     request.header("accept", "text/html").send().await.unwrap();
     assert!(
         client.session().await["entries"]
@@ -241,16 +240,16 @@ async fn user_input_is_escaped() {
     }
     for query in [
         "notice=%3Cscript%3E",
-        "next=//evil.example",
-        "next=%FF",
+        "return_to=//evil.example",
+        "return_to=%FF",
         "notice=signed-in&notice=x",
     ] {
         let page = page(&client, &format!("/sign-in?{query}")).await;
         assert!(!page.contains("<script>") && !page.contains("evil"));
     }
-    let body = "user=alice&password=wonderland&next=//evil.example";
+    let body = "user=alice&password=wonderland&return_to=//evil.example";
     let response = client.submit("/sign-in", body).await;
-    assert_eq!(location(&response), "/?notice=signed-in");
+    assert_eq!(location(&response), "/");
 }
 
 #[tokio::test]
@@ -342,9 +341,13 @@ async fn a_user_whose_session_has_just_ended_sees_the_shop_anonymously() {
 /// SECURITY 39.
 #[tokio::test]
 async fn checking_out_asks_for_a_recent_sign_in() {
-    for (recent, notice, cart) in [
-        ("1h", "ordered", Value::Null),
-        ("1ms", "sign-in-again", json!({"assam": 1})),
+    for (recent, next_page, cart) in [
+        ("1h", "/", Value::Null),
+        (
+            "1ms",
+            "/sign-in?return_to=/?check-out&again=true",
+            json!({"assam": 1}),
+        ),
     ] {
         let server = Server::start(&["--insecure-cookies", "--fresh-sign-in", recent]);
         let client = server.client();
@@ -355,7 +358,7 @@ async fn checking_out_asks_for_a_recent_sign_in() {
             .as_u64()
             .unwrap();
         eventually("time passes", async || now_ms() > signed_in_at + 1).await;
-        assert!(check_out().await.contains(notice), "{recent}");
+        assert_eq!(check_out().await, next_page);
         assert_eq!(client.entry("cart").await, cart);
     }
 }
@@ -419,7 +422,12 @@ async fn confirming_the_password_places_the_order_and_keeps_the_session() {
     assert_eq!(client.entry("cart").await, json!({"assam": 1}));
 
     let confirmed = client.submit("/confirm", right).await;
-    assert_eq!(location(&confirmed), "/?notice=ordered");
+    assert_eq!(location(&confirmed), "/");
+    assert!(
+        page(&client, "/")
+            .await
+            .contains("Your order is on its way")
+    );
     assert_eq!(client.entry("cart").await, Value::Null);
     assert_ne!(client.cookie(), cookie);
     let set_cookie = set_cookies(&confirmed).concat();
@@ -440,10 +448,15 @@ async fn a_confirmation_for_another_page_places_no_order() {
     send(&client, "/cart", "action=add&tea=assam").await;
     let body = "password=wonderland&next=devices";
     let anonymous = client.submit("/confirm", body).await;
-    assert!(location(&anonymous).starts_with("/sign-in?notice=sign-in-first"));
+    assert!(location(&anonymous).ends_with("&notice=sign-in-first"));
     client.sign_in("alice").await;
     let confirmed = client.submit("/confirm", body).await;
-    assert_eq!(location(&confirmed), "/devices?notice=confirmed");
+    assert_eq!(location(&confirmed), "/devices");
+    assert!(
+        page(&client, "/devices")
+            .await
+            .contains("Your password is confirmed")
+    );
     assert_eq!(client.entry("cart").await, json!({"assam": 1}));
 }
 
@@ -451,17 +464,13 @@ async fn a_confirmation_for_another_page_places_no_order() {
 async fn a_browser_returns_to_its_page_and_sees_a_flash_message_once() {
     let server = Server::lab();
     let client = server.client();
-    let navigate = async |request: reqwest::RequestBuilder| {
-        let request = request.header("sec-fetch-dest", "document");
-        location(&request.send().await.unwrap())
-    };
+    let navigate =
+        async |request: reqwest::RequestBuilder| location(&request.send().await.unwrap());
 
     let sign_in = navigate(client.get("/devices")).await;
     assert!(sign_in.starts_with("/sign-in?return_to=/devices"));
-    for address in [&sign_in, "/sign-in?notice=sign-in-first&next=devices"] {
-        let form = page(&client, address).await;
-        assert!(form.contains(r#"name="return_to" value="/devices""#));
-    }
+    let form = page(&client, &sign_in).await;
+    assert!(form.contains(r#"name="return_to" value="/devices""#));
 
     for (return_to, expected) in [("/devices", "/devices"), ("//other.example", "/")] {
         let body = format!("user=alice&password=wonderland&return_to={return_to}");

@@ -34,11 +34,21 @@ async fn only_staff_impersonate_and_only_the_customer_pays() {
     assert_eq!(bob.subject().await.as_deref(), Some("alice"));
     bob.submit("/cart", "action=add&tea=assam").await;
     let refused = bob.submit("/check-out", "").await;
-    assert_eq!(location(&refused), "/?notice=in-person-only");
+    assert_eq!(location(&refused), "/");
+    assert!(
+        bob.text("/")
+            .await
+            .contains("only the customer can do this")
+    );
     let refused = bob
         .submit("/confirm", "password=wonderland&next=check-out")
         .await;
-    assert_eq!(location(&refused), "/?notice=in-person-only");
+    assert_eq!(location(&refused), "/");
+    assert!(
+        bob.text("/")
+            .await
+            .contains("only the customer can do this")
+    );
     assert_eq!(bob.entry("cart").await, json!({"assam": 1}));
     let refused = bob.call("/api/sign-out-everywhere").await;
     assert_eq!(problem(refused, 403).await, "acting");

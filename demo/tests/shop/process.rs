@@ -72,6 +72,26 @@ fn the_start_line_names_the_file_for_the_command() {
 }
 
 #[tokio::test]
+async fn a_form_over_plain_http_from_another_machine_is_refused_with_the_flag_to_use() {
+    for (flags, status) in [(&[][..], 403), (&["--insecure-cookies"], 303)] {
+        let server = Server::start(flags);
+        let form = server.client().request(reqwest::Method::POST, "/sign-in");
+        let form = form
+            .header("user-agent", "Mozilla/5.0")
+            .header("host", "shop.lan:3000")
+            .header("origin", "http://shop.lan:3000")
+            .header("content-type", "application/x-www-form-urlencoded")
+            .body("user=alice&password=wonderland");
+
+        let response = form.send().await.unwrap();
+        assert_eq!(response.status(), status);
+        let page = response.text().await.unwrap();
+        assert_eq!(page.contains("--insecure-cookies"), status == 403, "{page}");
+        assert!(!page.contains("SITE_URL"), "{page}");
+    }
+}
+
+#[tokio::test]
 async fn safari_is_told_which_flag_lets_it_keep_the_cookie() {
     const SAFARI: &str = "Mozilla/5.0 (Macintosh) AppleWebKit/605.1 Version/18.5 Safari/605.1";
     const CHROME: &str = "Mozilla/5.0 (X11) AppleWebKit/537.36 Chrome/140.0 Safari/537.36";
@@ -116,7 +136,7 @@ async fn a_cache_in_front_of_the_store_is_counted_and_shown() {
 #[tokio::test]
 async fn a_full_store_becomes_healthy_again_without_a_request() {
     let server = Server::start(&["--insecure-cookies", "--store", "memory:?max=10"]);
-    let health = async || server.client().text("/healthz").await;
+    let health = async || server.health().await.1;
     let visitors: Vec<_> = (0..10).map(|_| server.client()).collect();
     for visitor in &visitors {
         visitor.try_write("n", &json!(1)).await;
@@ -126,7 +146,7 @@ async fn a_full_store_becomes_healthy_again_without_a_request() {
     for visitor in &visitors {
         visitor.call("/api/sign-out").await;
     }
-    assert_eq!(health().await, "ready\n");
+    assert!(health().await.contains(r#""problems":[]"#));
 }
 
 #[tokio::test]
