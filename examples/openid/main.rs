@@ -23,7 +23,7 @@ use self::provider::Provider;
 
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
-    tracing_subscriber::fmt::init();
+    tracing_subscriber::fmt().init();
 
     let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let provider = Provider::from_env(&address).await?;

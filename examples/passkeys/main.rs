@@ -38,7 +38,7 @@ const MAX_BODY: usize = 32 << 10;
 
 #[tokio::main]
 async fn main() -> Result<(), BoxError> {
-    tracing_subscriber::fmt::init();
+    tracing_subscriber::fmt().init();
 
     let address = env::var("LISTEN").unwrap_or("127.0.0.1:3000".into());
     let (_, port) = address

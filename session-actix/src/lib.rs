@@ -14,7 +14,7 @@
 //!
 //! #[actix_web::main]
 //! async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//!     tracing_subscriber::fmt::init(); // the log explains errors and refusals
+//!     tracing_subscriber::fmt().init(); // the log explains errors and refusals
 //!     let sessions = Sessions::new(MemoryStore::new());
 //!     let sessions = SessionMiddleware::for_site(sessions, &Site::from_env()?);
 //!     HttpServer::new(move || App::new().route("/", web::get().to(visit)).wrap(sessions.clone()))

@@ -15,7 +15,7 @@ use crate::head;
 ///
 /// An error of a session or of its tokens becomes its own response: a problem document (RFC 9457),
 /// an error page, or the redirect of [`require_sign_in`](crate::require_sign_in). That also holds
-/// inside an `anyhow::Error` (with the feature `anyhow`), and for the source of another error.
+/// inside an `anyhow::Error` (with the default feature `anyhow`), and for an error's source.
 /// Anything else is logged, and the client gets 500.
 ///
 /// ```

@@ -7,7 +7,7 @@ async fn main() -> Result<(), session_tower::BoxError> {
     use session_tower::{Sessions, Site};
 
     // Without this, no error is logged.
-    tracing_subscriber::fmt::init();
+    tracing_subscriber::fmt().init();
 
     let db = Db::default();
     let store = store_memory::MemoryStore::new();
