@@ -43,6 +43,7 @@ pub(crate) struct Deferred {
     pub(crate) is_chosen: Option<bool>,
     /// Set if requests wait for all their work by default.
     pub(crate) is_off: bool,
+    is_on_freezing_host: bool,
     tasks: Arc<Mutex<HashSet<Task>>>,
     spawner: Spawner,
     pub(crate) executor: Option<Executor>,
@@ -65,11 +66,11 @@ impl Sessions {
 
 impl Deferred {
     pub(crate) fn new() -> Self {
+        let is_on_freezing_host = FREEZING_HOSTS.iter().any(|name| var_os(name).is_some());
         Self {
             is_chosen: None,
-            is_off: FREEZING_HOSTS
-                .into_iter()
-                .any(|name| var_os(name).is_some()),
+            is_off: is_on_freezing_host,
+            is_on_freezing_host,
             tasks: Arc::default(),
             spawner: Spawner::default(),
             executor: None,
@@ -79,6 +80,11 @@ impl Deferred {
     /// Returns whether anything may go on after a response, on whichever store.
     pub(crate) fn is_allowed(&self) -> bool {
         self.is_chosen.unwrap_or(!self.is_off)
+    }
+
+    /// Returns whether the process keeps running after a response, whatever its clock.
+    pub(crate) fn keeps_running(&self) -> bool {
+        self.is_chosen.unwrap_or(!self.is_on_freezing_host)
     }
 
     /// Starts `work` and returns, or waits for it if there are too many tasks. If the same task is

@@ -30,6 +30,10 @@ pub const NOTICES: &str = "session:staff";
 /// The beginning of the subjects of one-time links.
 pub(crate) const LINKS: &str = "session:link:";
 
+/// The beginning of the subjects under which attempts are counted, with the version of their
+/// format.
+pub const ATTEMPTS: &str = "session:attempts:1:";
+
 /// A kind of metadata.
 pub trait Metadata: Serialize + DeserializeOwned + Sync {
     /// The name of its entry, a reserved one.
