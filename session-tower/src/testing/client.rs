@@ -1,9 +1,11 @@
 //! A browser, as an application under test sees it.
 
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 
 use axum::Router;
 use axum::body::{Body, Bytes};
+use axum::extract::ConnectInfo;
 use http::header::{
     ACCEPT, CONTENT_TYPE, COOKIE, HOST, HeaderMap, HeaderValue, LOCATION, ORIGIN, REFERER,
 };
@@ -28,6 +30,7 @@ const MAX_BODY: usize = 64 << 20;
 pub struct TestClient {
     app: Router,
     sessions: Sessions,
+    address: Option<IpAddr>,
     jar: Mutex<Jar>,
     /// The path of the page that is open.
     page: Mutex<String>,
@@ -38,9 +41,18 @@ impl TestClient {
         Self {
             app,
             sessions,
+            address: None,
             jar: Mutex::default(),
             page: Mutex::new("/".to_owned()),
         }
+    }
+
+    /// Gives this browser an IP address, such as `[192, 0, 2, 1]`. Browsers without one share their
+    /// [limits on attempts](session_core::AttemptLimit).
+    #[must_use]
+    pub fn with_address(mut self, address: impl Into<IpAddr>) -> Self {
+        self.address = Some(address.into());
+        self
     }
 
     /// Sets an entry in this browser's session: `app.signed_in(1).await.with(TEAM, &7).await`.
@@ -99,6 +111,11 @@ impl TestClient {
         let now = self.sessions.now();
         if let Some(cookies) = self.jar().header(now) {
             request.headers_mut().insert(COOKIE, cookies);
+        }
+
+        if let Some(address) = self.address {
+            let peer = SocketAddr::new(address, 0);
+            request.extensions_mut().insert(ConnectInfo(peer));
         }
 
         // A `Router` is always ready.

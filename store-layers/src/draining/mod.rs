@@ -48,6 +48,7 @@ use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 
 use session_core::store::encryption::KEYS;
+use session_core::store::metadata::ATTEMPTS;
 use session_core::store::{
     Abilities, Applied, ApplyOutcome, Change, Consistency, CreateOutcome, Freshness, LoadOutcome,
     NewRecord, Record, Remember, SessionId, SessionStore, SignInLimit, SignInOutcome, StoreError,
@@ -181,10 +182,9 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
             let Some((last, _)) = page.last() else { break };
             after = Some(*last);
 
-            // The list of encryption keys is written to the new store as soon as it is missing.
             count += page
                 .iter()
-                .filter(|(_, record)| record.subject() != Some(KEYS))
+                .filter(|(_, record)| !record.subject().is_some_and(is_dispensable))
                 .count();
         }
         Ok(Some(count))
@@ -259,6 +259,12 @@ impl<New: SessionStore, Old: SessionStore> Draining<New, Old> {
         let loaded = self.at(side).load(id, Freshness::Source).await?;
         Ok(!matches!(loaded, LoadOutcome::Absent))
     }
+}
+
+/// Returns `true` for the metadata that a move need not wait for. The list of encryption keys and
+/// the counts of attempts are written to the new store as soon as they are missing.
+fn is_dispensable(subject: &str) -> bool {
+    subject == KEYS || subject.starts_with(ATTEMPTS)
 }
 
 /// Adapts the properties of two stores to a move between them.

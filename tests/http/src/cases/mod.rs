@@ -1,6 +1,7 @@
 //! The cases, by subject.
 
 mod adoption;
+mod attempts;
 mod base_path;
 mod binding;
 mod browsers;
@@ -50,6 +51,7 @@ pub(crate) fn all() -> Vec<Case> {
         return_to::cases(),
         scripts::cases(),
         users::cases(),
+        attempts::cases(),
         forms::cases(),
         browsers::cases(),
         prefetch::cases(),
