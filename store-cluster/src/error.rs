@@ -8,6 +8,11 @@ use crate::replica::ReplicaError;
 /// The store's name in errors, logs and metrics.
 pub(crate) const NAME: &str = "cluster";
 
+/// The reason why a node refuses single uses, in errors and warnings.
+pub(crate) const NO_QUORUM: &str = "this node reaches too few others to have the quorum, and \
+    refuses `take`, `take_item` and `spend_link`: repair the network, or run `sessions forget \
+    NAME` for each node that has ended";
+
 pub(crate) fn unavailable() -> StoreError {
     StoreError::new(NAME, ErrorKind::Unavailable)
 }
@@ -29,6 +34,10 @@ impl From<ReplicaError> for StoreError {
                  still join",
             ),
             ReplicaError::Retired => unavailable().because(Obstacle::Retired),
+            ReplicaError::NoLock => {
+                unavailable().because("timed out waiting for the other nodes to grant a lock")
+            }
+            ReplicaError::NoQuorum => unavailable().because(NO_QUORUM),
             ReplicaError::TooLarge(reason) => Self::too_large(NAME, reason),
             ReplicaError::Full => Self::new(NAME, ErrorKind::Full),
             ReplicaError::WrongShard => config("the session id does not match its subject's shard"),

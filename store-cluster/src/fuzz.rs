@@ -13,12 +13,14 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use session_core::store::record::{EntryName, SecretHash};
-use session_core::store::{Change, LoadOutcome, NewRecord, Remember, SessionId, Timestamp};
+use session_core::store::{
+    ApplyOutcome, Change, LoadOutcome, NewRecord, Remember, SessionId, Timestamp,
+};
 use session_core::{JsonText, Timeouts};
 
 use crate::member::Briefing;
 use crate::net::{Frame, Handshake, split};
-use crate::replica::{Effects, LookedUp, Now, Replica, ReplicaOptions};
+use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Replica, ReplicaOptions};
 use crate::state::Incarnation;
 use crate::wire::{MAX_FRAME, Message, Protocol, VERSION};
 
@@ -81,7 +83,8 @@ fn frames(buffer: &mut BytesMut) -> Result<Vec<Frame>, ()> {
 ///
 /// # Panics
 ///
-/// If the node does not see its own change, or if a session that it has ended comes back.
+/// If the node does not see its own change, if a session that it has ended comes back, or if the
+/// peer's locks hold up a plain write for longer than a caller waits.
 pub fn replica(input: &[u8]) {
     let mut now = Now {
         wall: Timestamp::from_millis(2_000_000_000_000),
@@ -94,8 +97,8 @@ pub fn replica(input: &[u8]) {
     node.linked(peer, Protocol::OURS, effects);
 
     // Fixed, simple ids, so that the fuzzer can find frames that refer to these sessions.
-    let [lives, ended] = [1, 2].map(|number| SessionId::from_bytes([number; 16]));
-    for id in [lives, ended] {
+    let [lives, ended, locked] = [1, 2, 3].map(|number| SessionId::from_bytes([number; 16]));
+    for id in [lives, ended, locked] {
         let new = NewRecord::new(SecretHash::from_bytes([1; 32]), Timeouts::default());
         node.create(now, id, &new, effects).expect("there is room");
     }
@@ -104,6 +107,7 @@ pub fn replica(input: &[u8]) {
 
     let mut rest = input;
     let mut value = 0_u32;
+    let mut writers = Writers::default();
     while let Some((length, after)) = rest.split_first() {
         let (frame, after) = after.split_at(usize::from(*length).min(after.len()));
         rest = after;
@@ -115,6 +119,7 @@ pub fn replica(input: &[u8]) {
         now.wall = now.wall + Duration::from_millis(100);
         now.uptime += Duration::from_millis(100);
         node.tick(now, effects);
+        writers.go_on(&mut node, now, locked);
         node.next_frames(now, peer, &mut Vec::new(), usize::MAX);
         effects.clear();
 
@@ -132,6 +137,45 @@ pub fn replica(input: &[u8]) {
         let loaded = node.load(now, ended, LookedUp::Yes);
         assert!(!matches!(loaded, Ok(LoadOutcome::Live(_))), "it is back");
     }
+}
+
+/// Two callers that keep writing to one session through its lock, for the peer to vote on.
+#[derive(Default)]
+struct Writers {
+    conditional: Option<Pending<ApplyOutcome>>,
+    /// With the uptime at its start.
+    plain: Option<(Pending<ApplyOutcome>, Duration)>,
+}
+
+impl Writers {
+    fn go_on(&mut self, node: &mut Replica, now: Now, id: SessionId) {
+        let has_returned = |write: &mut Pending<_>| write.confirmed.try_recv().is_ok();
+        self.conditional.take_if(has_returned);
+        self.plain.take_if(|(write, _)| has_returned(write));
+
+        if self.conditional.is_none() {
+            self.conditional = queue(node, now, id, Change::new().single_use());
+        }
+        if let Some((_, began)) = self.plain {
+            let waited = now.uptime - began;
+            assert!(waited <= node.options.lock_wait(), "a plain write hangs");
+        } else {
+            self.plain = queue(node, now, id, Change::new()).map(|write| (write, now.uptime));
+        }
+    }
+}
+
+fn queue(
+    node: &mut Replica,
+    now: Now,
+    id: SessionId,
+    change: Change,
+) -> Option<Pending<ApplyOutcome>> {
+    let intent = Intent::of_change(id, &change);
+    let write = move |node: &mut Replica, now, effects: &mut Effects| {
+        node.apply(now, id, &change, LookedUp::Yes, effects)
+    };
+    node.queue(now, intent, write, &mut Effects::new()).ok()
 }
 
 #[cfg(test)]

@@ -39,6 +39,9 @@
 //! available when the network fails:
 //!
 //! - Calls to the same node see each other's effects, as with any other store.
+//! - While the nodes are connected, conditional writes exclude each other on all of them: guarded
+//!   changes, as in `update` and `take`, explicit renewals, and sign-ins that are refused at the
+//!   limit. They take two round trips, and other writes one.
 //! - A new session or a change is on at least one other node before the call returns, so the
 //!   failure of one server loses nothing.
 //! - [By default](ClusterStoreBuilder::acknowledge) it is also on every other node that answers
@@ -57,13 +60,11 @@
 //!
 //! # Limits
 //!
-//! - Two nodes do not exclude each other. If they make a guarded change, or sign in the same user
-//!   under a limit, at the same moment, both may succeed. The limit is then enforced by ending the
-//!   surplus sessions.
-//! - If the application asks two nodes to renew one session at the same moment, both succeed, and
-//!   only the cookie of the later renewal stays valid.
-//! - A counter that is incremented on two nodes at the same moment can lose an increment.
-//! - During a network partition, a sign-out reaches only the nodes on the same side. The others
+//! - During a network partition, only the side with the majority serves `take`, `take_item` and
+//!   `spend_link`. Other conditional writes exclude each other on each side only. Two nodes cannot
+//!   tell a partition from a lost host, so run three. `docs/operations/running-a-cluster.md` in the
+//!   repository lists what stays inexact.
+//! - During a partition, a sign-out reaches only the nodes on the same side. The others
 //!   serve the session until the network recovers.
 //! - During a partition, removing an entry that has not arrived yet removes nothing.
 //! - The last use of a session is replicated every second. If a node fails, sessions on it may
@@ -118,6 +119,7 @@ mod state;
 mod status;
 mod store;
 mod wire;
+mod write;
 
 #[cfg(test)]
 mod simulation;

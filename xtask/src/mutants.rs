@@ -68,6 +68,7 @@ const SUBJECTS: [Subject; 2] = [
         tests: &[
             ("loses_an_acknowledged_change", &cluster::OF_REPLICAS),
             ("in_the_known_stories", &cluster::OF_NODES),
+            ("win_one_lock", &cluster::OF_LOCKS),
         ],
     },
 ];

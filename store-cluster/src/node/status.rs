@@ -6,6 +6,7 @@ use std::time::Duration;
 use session_core::Timestamp;
 
 use super::driver::Node;
+use crate::error::NO_QUORUM;
 use crate::net::{Peer, ticks};
 use crate::replica::{Member, Presence, Replica};
 use crate::state::Incarnation;
@@ -104,8 +105,23 @@ impl Node {
             warnings.push(warning.to_owned());
         }
 
+        warnings.extend(self.step(|replica, _, _| self.quorum_warning(replica)));
         warnings.extend(self.step(|replica, _, _| self.warnings_of_members(replica)));
         warnings
+    }
+
+    fn quorum_warning(&self, replica: &Replica) -> Option<String> {
+        if !replica.is_ready() || replica.has_quorum() {
+            return None;
+        }
+
+        let roster = self.roster.lock();
+        let absent: Vec<_> = roster
+            .present()
+            .filter(|(peer, _)| replica.is_absent_voter(Incarnation(peer.incarnation)))
+            .map(|(peer, _)| peer.node.as_str())
+            .collect();
+        Some(format!("{NO_QUORUM} (unreachable: {})", absent.join(", ")))
     }
 
     fn warnings_of_members(&self, replica: &Replica) -> Vec<String> {

@@ -85,6 +85,10 @@ pub(crate) enum ReplicaError {
     Unsure,
     /// A newer process has replaced this node, or an operator has removed it from the cluster.
     Retired,
+    /// The votes for a lock have not arrived in time.
+    NoLock,
+    /// Another side of a partition may be serving single uses.
+    NoQuorum,
     TooLarge(TooLarge),
     /// The node has no capacity left, or the session holds too many names of removed entries.
     Full,

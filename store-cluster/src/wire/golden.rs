@@ -146,7 +146,7 @@ fn messages() -> Vec<(&'static str, Message)> {
     };
     let to = [Incarnation(5)].into();
     let acked = [(Incarnation(5), 300)].into();
-    vec![
+    let mut messages = vec![
         ("push", push),
         ("status", status),
         ("sync_request", Message::SyncRequest { known: request }),
@@ -166,6 +166,32 @@ fn messages() -> Vec<(&'static str, Message)> {
         ("digests", digests),
         ("relay_request", Message::RelayRequest { to }),
         ("relayed", Message::Relayed { acked }),
+    ];
+    messages.extend(lock_messages());
+    messages
+}
+
+fn lock_messages() -> [(&'static str, Message); 6] {
+    let lock = LockId {
+        shard: id(1).shard(),
+        request: stamp(10, 0).time,
+    };
+    let message = |step| Message::Lock(lock.message(step));
+    let vote = LockStep::Vote {
+        has: [(Incarnation(5), 300)].into(),
+        time: stamp(9, 0).time,
+    };
+    let counted = [Incarnation(5)].into();
+    [
+        ("lock_request", message(LockStep::Request)),
+        ("lock_vote", message(vote)),
+        ("lock_recall", message(LockStep::Recall)),
+        (
+            "lock_release",
+            message(LockStep::Release { seq: Some(300) }),
+        ),
+        ("lock_confirm", message(LockStep::Confirm)),
+        ("voters", Message::Voters { counted }),
     ]
 }
 

@@ -1,5 +1,7 @@
 //! Decoding the body of a frame.
 
+use std::collections::BTreeSet;
+
 use session_core::{SessionId, Timestamp};
 
 use crate::state::{Incarnation, Stamp, VersionVector};
@@ -144,6 +146,12 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a stamp, whose time is encoded as the difference from the previous one.
+    pub(crate) fn incarnations(&mut self) -> Result<BTreeSet<Incarnation>, WireError> {
+        (0..self.len()?)
+            .map(|_| self.fixed().map(Incarnation))
+            .collect()
+    }
+
     pub(crate) fn stamp(&mut self) -> Result<Stamp, WireError> {
         // Zigzag encoding: the lowest bit is the sign.
         let zigzag = self.number()?;

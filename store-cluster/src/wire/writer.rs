@@ -1,8 +1,10 @@
 //! Encoding the body of a frame.
 
+use std::collections::BTreeSet;
+
 use session_core::{SessionId, Timestamp};
 
-use crate::state::{Stamp, VersionVector};
+use crate::state::{Incarnation, Stamp, VersionVector};
 
 /// Encodes a body, for a [`Reader`](super::Reader) to decode.
 #[derive(Debug, Default)]
@@ -71,6 +73,13 @@ impl Writer {
     }
 
     /// Writes a stamp, with its time as the difference from the previous one.
+    pub(crate) fn incarnations(&mut self, incarnations: &BTreeSet<Incarnation>) {
+        self.len(incarnations.len());
+        for incarnation in incarnations {
+            self.fixed(incarnation.0);
+        }
+    }
+
     pub(crate) fn stamp(&mut self, stamp: Stamp) {
         let delta = stamp.time.wrapping_sub(self.last);
         self.last = stamp.time;

@@ -145,7 +145,7 @@ pub(super) const OF_REPLICAS: [Mutation; 20] = [
 pub(super) const OF_NODES: [Mutation; 33] = [
     Mutation {
         wrong: "a write waits for one node alone",
-        file: "store.rs",
+        file: "write.rs",
         line: "acks.wait_for_reached(seq, limit / 2).await;",
         instead: "if !BROKEN { acks.wait_for_reached(seq, limit / 2).await; }",
     },
@@ -340,5 +340,27 @@ pub(super) const OF_NODES: [Mutation; 33] = [
         file: "member/membership.rs",
         line: "disputing.contains(&peer.addr)",
         instead: "!BROKEN && disputing.contains(&peer.addr)",
+    },
+];
+
+/// For the races of both simulations: the three precautions of the locks.
+pub(super) const OF_LOCKS: [Mutation; 3] = [
+    Mutation {
+        wrong: "a plain write does not wait for the lock",
+        file: "replica/lock/mod.rs",
+        line: "WriteKind::Plain => self.is_vote_away(intent.shard),",
+        instead: "WriteKind::Plain => !BROKEN && self.is_vote_away(intent.shard),",
+    },
+    Mutation {
+        wrong: "a conditional write succeeds without confirmations",
+        file: "replica/lock/requester.rs",
+        line: "if self.last_seq() > before {",
+        instead: "if !BROKEN && self.last_seq() > before {",
+    },
+    Mutation {
+        wrong: "the hybrid clock stays behind an overruled request",
+        file: "replica/lock/voter.rs",
+        line: "self.clock.advance_past(grant.request);",
+        instead: "if !BROKEN { self.clock.advance_past(grant.request); }",
     },
 ];

@@ -49,6 +49,8 @@ impl<H: Host> ReplicaStore<H> {
             ReplicaError::Uncertain
             | ReplicaError::Unavailable
             | ReplicaError::Unsure
+            | ReplicaError::NoLock
+            | ReplicaError::NoQuorum
             | ReplicaError::Retired => StoreError::new(NAME, ErrorKind::Unavailable),
             ReplicaError::TooLarge(reason) => StoreError::too_large(NAME, reason),
             ReplicaError::Full => StoreError::new(NAME, ErrorKind::Full),
