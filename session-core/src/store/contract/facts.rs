@@ -164,7 +164,7 @@ pub enum Consistency {
     /// same instant, and a limit on sign-ins holds in each place that keeps sessions.
     PerSession,
     /// Calls through one node take effect at one instant. Other nodes see them once they have been
-    /// replicated.
+    /// replicated. Conditional writes exclude each other on all nodes that are connected.
     Eventual,
 }
 
