@@ -168,15 +168,10 @@ pub struct Config {
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
     pub token_life: Duration,
 
-    /// The grace period in which a refresh token may be reused. Defaults to 30s, and is at most
-    /// 1/20 of --token-life.
+    /// Ends the session of a refresh token that returns later than this after its first use, at
+    /// most 1/20 of --token-life. By default, a token works until its successor has been used.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub token_window: Option<Duration>,
-
-    /// Allows a refresh token to be reused at any time until its successor has been used, in case
-    /// the response with the successor was lost.
-    #[arg(long)]
-    pub forgive_lost_answers: bool,
 
     /// Sets cookies without Secure and without the __Host- prefix: for plain http from other
     /// machines, and for browsers such as Safari that drop Secure cookies on plain http even on

@@ -47,9 +47,6 @@ pub(crate) fn open(
     if let Some(window) = config.token_window {
         usual = usual.window(window);
     }
-    if config.forgive_lost_answers {
-        usual = usual.allow_lost_responses();
-    }
 
     let brief = with_keys(config, sessions, &secret)?
         .lifetime(BRIEF_LIFE)

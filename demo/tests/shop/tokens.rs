@@ -362,11 +362,7 @@ async fn a_phone_survives_a_killed_server_and_lost_responses_and_is_signed_out_f
             "--token-secret",
             SECRET,
         ];
-        let flags = [
-            &flags[..],
-            &["--token-life", "2s", "--forgive-lost-answers"],
-        ]
-        .concat();
+        let flags = [&flags[..], &["--token-life", "2s"]].concat();
         Server::start_in(std::path::Path::new("."), &flags)
     };
     let mut server = start();

@@ -53,7 +53,7 @@ pub(crate) enum Feature {
     FrequentRenewal,
     /// The limit refuses a sign-in instead of evicting the oldest session.
     LimitRefuses,
-    /// `allow_lost_responses`.
+    /// The default for refresh tokens. Without it, they have a strict `window`.
     ForgivingRefresh,
     /// The `Users` hook, from the beginning.
     Users,

@@ -45,8 +45,8 @@ impl Site {
             servers: sessions
                 .each_ref()
                 .map(builder)
-                .map(|it| it.build().unwrap()),
-            forgiving: forgiving.map(|it| it.allow_lost_responses().build().unwrap()),
+                .map(|it| it.window(Duration::from_secs(30)).build().unwrap()),
+            forgiving: forgiving.map(|it| it.build().unwrap()),
             clock,
         }
     }
