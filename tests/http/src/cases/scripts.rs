@@ -1,11 +1,12 @@
 //! The script libraries of server-rendered pages. The headers of jQuery 3 and Turbo 8 were recorded
 //! in Chromium, and those of Unpoly and Inertia are from their sources.
 
-use http::request;
+use http::{StatusCode, request};
+use test_example::User;
 
-use crate::client::{get, json, post, text};
+use crate::client::{assert_problem, cookie, get, json, post, set_cookies, text, with};
 use crate::suite::Case;
-use crate::world::Given;
+use crate::world::{Given, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
@@ -13,6 +14,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_library_that_shows_pages_is_led_to_the_sign_in_page,
         a_library_that_shows_pages_gets_error_pages,
         an_android_web_view_is_no_script_library,
+        a_script_that_polls_beside_a_new_cookie_is_not_told_to_sign_in,
     ]
 }
 
@@ -88,4 +90,44 @@ async fn an_android_web_view_is_no_script_library(given: Given) {
     let link = get(ORDERS).header("x-requested-with", "com.example.app");
     let response = world.request(link.header("accept", "text/html")).await;
     assert_eq!(response.headers()["location"], TO_ORDERS);
+}
+
+async fn a_script_that_polls_beside_a_new_cookie_is_not_told_to_sign_in(given: Given) {
+    const HTMX: &[Header] = &[("hx-request", "true")];
+
+    for call in ["renew", "confirm", "change_password"] {
+        let world = given.clone().with_users().world().await;
+        let poll =
+            |library, path, cookie: &str| world.request(with(by(library, get(path)), cookie));
+        let old = world.signed_in("alice").await;
+
+        let db = world.db.clone();
+        let replaced = world.play(with(post("/"), &old), async move |session| {
+            let save = db.set_password_hash("alice", "new");
+            match call {
+                "renew" => session.renew().await?,
+                "confirm" => session.confirm(&User::new("alice"), "pwd").await?,
+                _ => session.change_password(save).await?,
+            }
+            Ok(StatusCode::OK)
+        });
+        let new = cookie(&replaced.await).unwrap();
+
+        for (library, path) in [(HTMX, ORDERS), (JQUERY, ORDERS), (&[], "/current")] {
+            let response = poll(library, path, &old).await;
+            assert!(!response.headers().contains_key("hx-redirect"), "{call}");
+            assert_eq!(set_cookies(&response), [""; 0], "{call}");
+            assert_problem(response, 409, "superseded").await;
+            assert_eq!(poll(library, path, &new).await.status(), 200, "{call}");
+        }
+
+        // A client that never got the new cookie has to sign in, and so has one that signs out.
+        world.pass(60);
+        world.play(with(post("/"), &new), sign_out).await;
+        for cookie in [&old, &new] {
+            let response = poll(HTMX, ORDERS, cookie).await;
+            assert_eq!(response.status(), 401, "{call}");
+            assert_eq!(response.headers()["hx-redirect"], TO_CART, "{call}");
+        }
+    }
 }
