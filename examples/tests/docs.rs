@@ -134,6 +134,19 @@ fn the_pages_show_the_files_that_are_tested() {
     }
 }
 
+/// With the feature `env-filter` and without `RUST_LOG`, `fmt::init()` would log only errors.
+#[test]
+fn the_programs_of_the_guide_log_warnings_whatever_the_features() {
+    for page in [
+        include_str!("../../README.md"),
+        include_str!("../../docs/guide/tutorial.md"),
+        include_str!("../../docs/guide/go-live.md"),
+        include_str!("../../docs/frameworks/actix-web.md"),
+    ] {
+        assert!(page.contains("tracing_subscriber::fmt().init();"));
+    }
+}
+
 #[test]
 fn the_page_on_outages_shows_the_limit_that_is_tested() {
     let page = include_str!("../../docs/operations/outages.md");
