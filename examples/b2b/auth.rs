@@ -10,8 +10,9 @@ use maud::Markup;
 use serde_json::json;
 use session_core::store::SessionStore;
 use session_tower::{
-    BoxError, Current, Key, Problem, RecentlySignedIn, SameOrigin, Session, SessionId,
-    SessionLayer, Sessions, SignInQuery, SignedIn, Site, Subject, Users, require_sign_in,
+    AttemptLimit, BoxError, Current, Key, Problem, RecentlySignedIn, SameOrigin, Session,
+    SessionId, SessionLayer, Sessions, SignInQuery, SignedIn, Site, Subject, Users,
+    require_sign_in,
 };
 use tower_http::cors::CorsLayer;
 
@@ -20,6 +21,7 @@ use super::pages::{self, Code, Customer, Login, Password, Reply, go};
 use super::password;
 
 const ORGANISATION: Key<i64> = Key::new("organisation");
+const PASSWORDS: AttemptLimit = AttemptLimit::PASSWORDS;
 
 pub type Me = Current<User>;
 /// The user has signed in, or confirmed their password, in the last ten minutes.
@@ -59,9 +61,11 @@ async fn sign_in_form(session: Option<SignedIn>, query: SignInQuery) -> Reply {
 }
 
 async fn sign_in(session: Session, db: Data, query: SignInQuery, Form(form): Form<Login>) -> Reply {
+    let attempt = session.count_attempt(PASSWORDS, &form.name).await?;
     let Some(user) = db.verify(&form.name, form.password).await? else {
         return Ok(pages::ask_again(pages::sign_in()));
     };
+    attempt.succeeded().await;
 
     let sign_in = session.sign_in_as(&user).factor("pwd");
     let sign_in = sign_in.remember_if(form.remember.is_some());
@@ -91,9 +95,11 @@ async fn code(session: Session, db: Data, form: Form<Code>) -> Reply {
 
 async fn confirm(session: Session, query: SignInQuery, form: Form<Password>) -> Reply {
     let user: User = session.user_to_confirm().await?;
+    let attempt = session.count_attempt(PASSWORDS, &user.name).await?;
     if !user.has_password(form.0.password).await {
         return Ok(pages::ask_again(pages::confirm(&query)));
     }
+    attempt.succeeded().await;
 
     session.confirm(&user, "pwd").await?;
     go(&query.return_to)

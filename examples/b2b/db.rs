@@ -17,9 +17,7 @@ const TABLES: &str = "
         is_support INTEGER NOT NULL,
         banned INTEGER NOT NULL DEFAULT 0,
         totp_key BLOB,
-        totp_used_step INTEGER NOT NULL DEFAULT 0,
-        totp_period INTEGER NOT NULL DEFAULT 0,
-        totp_attempts INTEGER NOT NULL DEFAULT 0);
+        totp_used_step INTEGER NOT NULL DEFAULT 0);
     CREATE TABLE IF NOT EXISTS organisations (id INTEGER PRIMARY KEY, name TEXT NOT NULL);
     CREATE TABLE IF NOT EXISTS members (
         user INTEGER, organisation INTEGER, role TEXT NOT NULL, PRIMARY KEY (user, organisation));
@@ -123,16 +121,10 @@ impl Db {
         query.bind(&user.password_hash).fetch_one(&self.0).await
     }
 
-    /// Accepts each code once, and gives a user ten attempts in a quarter of an hour.
+    /// Accepts each code once.
     pub async fn accept_code(&self, user: &User, code: &str) -> sqlx::Result<bool> {
-        let now = totp::now();
-        let count = "UPDATE users SET totp_attempts = IIF(totp_period = ?1, totp_attempts + 1, 1),
-            totp_period = ?1 WHERE id = ?2 RETURNING totp_attempts";
-        let count = sqlx::query_scalar(count).bind(now / 30).bind(user.id);
-        let attempts: i64 = count.fetch_one(&self.0).await?;
-
-        let key = user.totp_key.as_ref().filter(|_| attempts <= 10);
-        let Some(step) = key.and_then(|key| totp::step_of(key, code, now)) else {
+        let key = user.totp_key.as_ref();
+        let Some(step) = key.and_then(|key| totp::step_of(key, code, totp::now())) else {
             return Ok(false);
         };
 

@@ -5,13 +5,14 @@
 //! `cargo run --bin b2b`, then sign in with the password wonderland: as alice, as bob (who has
 //! the TOTP key GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ), or as sam, who works for the support.
 //! The tests have our own stand-ins for the single-page application and the authenticator.
-//! Add rate limits for passwords, as in `accounts/`, before you use this for real.
 
 pub mod auth;
 pub mod db;
 pub mod pages;
 pub mod password;
 pub mod totp;
+
+use std::net::SocketAddr;
 
 use axum::Router;
 use axum::routing::get;
@@ -41,6 +42,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         db,
         &spa_origin,
     )?;
+    // The limits on attempts need the client's address.
+    let app = app.into_make_service_with_connect_info::<SocketAddr>();
     let spa = Router::new().route("/", get(pages::spa(&app_origin)));
 
     println!("{app_origin}, and the single-page application on {spa_origin}");

@@ -255,6 +255,27 @@ async fn five_wrong_codes_end_the_sign_in() {
 }
 
 #[tokio::test]
+async fn the_sign_in_and_the_confirmation_share_ten_wrong_passwords() {
+    let world = World::new().await;
+    let thief = world
+        .app
+        .signed_in(ALICE)
+        .await
+        .with_address([192, 0, 2, 1]);
+    for path in ["/sign-in", "/confirm"].repeat(5) {
+        let form = [("name", "alice"), ("password", "x")];
+        assert_ne!(thief.post(path, &form).await.status(), 429);
+    }
+
+    let form = remembered("alice");
+    for path in ["/sign-in", "/confirm"] {
+        assert_eq!(thief.post(path, &form).await.status(), 429);
+    }
+    let owner = world.app.client().with_address([192, 0, 2, 2]);
+    assert_eq!(owner.post("/sign-in", &form).await.location(), "/");
+}
+
+#[tokio::test]
 async fn a_confirmation_keeps_remember_me_the_device_and_the_organisation() {
     let world = World::new().await;
     let alice = world.app.client();

@@ -106,3 +106,22 @@ async fn a_new_user_returns_to_the_page_that_they_wanted() {
     assert!(refused.text().contains(sign_up), "{}", refused.text());
     assert_eq!(browser.post(sign_up, &form).await.location(), "/orders");
 }
+
+#[tokio::test]
+async fn a_guesser_is_refused_after_ten_passwords_and_the_owner_is_not() {
+    let (_folder, app) = start().await;
+    let right = [("email", "alice@example.com"), ("password", "wonderland")];
+    let wrong = [("email", "alice@example.com"), ("password", "a guess")];
+    app.client().post("/sign-up", &right).await;
+
+    let thief = app.client().with_address([192, 0, 2, 1]);
+    for _ in 0..10 {
+        assert_eq!(thief.post("/sign-in", &wrong).await.status(), 200);
+    }
+    let refused = thief.post("/sign-in", &right).await;
+    assert_eq!(refused.status(), 429);
+    assert!(refused.text().contains("Please wait ten minutes"));
+
+    let owner = app.client().with_address([192, 0, 2, 2]);
+    assert_eq!(owner.post("/sign-in", &right).await.location(), "/");
+}

@@ -5,8 +5,14 @@
 use sqlx::migrate::{Migration, MigrationType, Migrator};
 use sqlx::{AnyPool, SqlSafeStr};
 
-pub const SQLITE: &[&str] = &[include_str!("sqlite/1_accounts.sql")];
-pub const POSTGRES: &[&str] = &[include_str!("postgres/1_accounts.sql")];
+pub const SQLITE: &[&str] = &[
+    include_str!("sqlite/1_accounts.sql"),
+    include_str!("sqlite/2_drop_attempts.sql"),
+];
+pub const POSTGRES: &[&str] = &[
+    include_str!("postgres/1_accounts.sql"),
+    include_str!("postgres/2_drop_attempts.sql"),
+];
 
 /// Applies the files that are new. On PostgreSQL, servers that start together take turns.
 pub async fn run(pool: &AnyPool, files: &[&'static str]) -> sqlx::Result<()> {

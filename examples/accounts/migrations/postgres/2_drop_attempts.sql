@@ -1,0 +1,2 @@
+-- The session store counts attempts.
+DROP TABLE attempts;
