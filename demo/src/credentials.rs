@@ -1,6 +1,6 @@
 //! Signing in with a name and a password, for the sign-in page and the API.
 
-use session_core::{SessionHandle, SignIn};
+use session_core::{AttemptLimit, SessionHandle, SignIn};
 
 use crate::app::App;
 use crate::config::Config;
@@ -17,15 +17,14 @@ pub(crate) enum Device {
     Phone,
 }
 
-/// Signs the user in: creates a new session with all entries of the previous one.
+/// Signs in a user who was [verified](verify): creates a new session with all entries of the
+/// previous one.
 pub(crate) async fn sign_in(
     app: &App,
     session: &SessionHandle,
-    name: &str,
-    password: &str,
+    user: &users::User,
     device: Device,
 ) -> Result<(), Problem> {
-    let user = verify(name, password)?;
     let sign_in = labelled(session.sign_in_as(user).factor("pwd"), session);
     let remembered = |sign_in: SignIn<_>| {
         sign_in
@@ -51,10 +50,19 @@ pub(crate) fn labelled<P>(sign_in: SignIn<P>, session: &SessionHandle) -> SignIn
     }
 }
 
-/// Returns the user with this name and password.
-pub(crate) fn verify(name: &str, password: &str) -> Result<&'static users::User, Problem> {
-    users::verify(name, password).ok_or_else(|| {
+/// Returns the user with this name and password. Wrong passwords are limited by the client of
+/// `request`.
+pub(crate) async fn verify(
+    request: &SessionHandle,
+    name: &str,
+    password: &str,
+) -> Result<&'static users::User, Problem> {
+    let attempt = request.count_attempt(AttemptLimit::PASSWORDS, name).await?;
+    let Some(user) = users::verify(name, password) else {
         let detail = "the sign-in page lists the users and their passwords";
-        Problem::new(Kind::WrongCredentials, detail)
-    })
+        return Err(Problem::new(Kind::WrongCredentials, detail));
+    };
+
+    attempt.succeeded().await;
+    Ok(user)
 }

@@ -2,7 +2,8 @@
 
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::{HeaderValue, header};
+use axum::http::response::Parts;
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
@@ -38,11 +39,24 @@ pub(crate) async fn as_page(request: Request, next: Next) -> Response {
         return Response::from_parts(parts, Body::from(bytes));
     };
 
-    let page = pages::error(parts.status, &shown.title, &shown.detail);
+    let detail = match minutes_to_wait(&parts) {
+        Some(1) => "Please wait a minute, then try again.".to_owned(),
+        Some(minutes) => format!("Please wait {minutes} minutes, then try again."),
+        None => shown.detail,
+    };
+
+    let page = pages::error(parts.status, &shown.title, &detail);
     parts.headers.remove(header::CONTENT_LENGTH);
     parts.headers.insert(
         header::CONTENT_TYPE,
         HeaderValue::from_static("text/html; charset=utf-8"),
     );
     Response::from_parts(parts, Body::from(page.into_string()))
+}
+
+/// Reads the `Retry-After` of a 429.
+fn minutes_to_wait(response: &Parts) -> Option<u64> {
+    let header = response.headers.get(header::RETRY_AFTER)?;
+    let seconds: u64 = header.to_str().ok()?.parse().ok()?;
+    (response.status == StatusCode::TOO_MANY_REQUESTS).then(|| seconds.div_ceil(60))
 }

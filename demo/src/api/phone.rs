@@ -8,6 +8,7 @@ use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use serde::Deserialize;
 use session_core::{LimitPolicy, SignInLimit};
+use session_tower::Session;
 use session_tower::tokens::Grant;
 
 use super::token::problem;
@@ -28,9 +29,10 @@ pub(super) struct SignInBody {
 /// Signs a phone in, and returns its first pair of tokens.
 pub(super) async fn sign_in(
     State(app): State<App>,
+    session: Session,
     Json(body): Json<SignInBody>,
 ) -> Result<Grant, Problem> {
-    let user = credentials::verify(&body.user, &body.password)?;
+    let user = credentials::verify(&session, &body.user, &body.password).await?;
     let limit = SignInLimit {
         max: body.limit.unwrap_or(app.config().max_sessions),
         policy: LimitPolicy::EndOldest,

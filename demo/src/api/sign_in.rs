@@ -30,7 +30,8 @@ pub(crate) async fn sign_in(
     let device = Device::Browser {
         remember: body.remember,
     };
-    credentials::sign_in(&app, &session, &body.user, &body.password, device).await?;
+    let user = credentials::verify(&session, &body.user, &body.password).await?;
+    credentials::sign_in(&app, &session, user, device).await?;
     Ok(axum::Json(SessionView::of(&app, &session).await?))
 }
 

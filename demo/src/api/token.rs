@@ -51,9 +51,11 @@ async fn issue(
     }
     let body: SignInBody = serde_json::from_slice(&body)
         .map_err(|error| Problem::new(Kind::BadJson, error.to_string()))?;
+    let user = credentials::verify(&session, &body.user, &body.password).await?;
+
     // The phone gets a session of its own, so the response sets no cookie.
     let phone = tokens.new_session();
-    credentials::sign_in(&app, &phone, &body.user, &body.password, Device::Phone).await?;
+    credentials::sign_in(&app, &phone, user, Device::Phone).await?;
     Ok(Grant(tokens.issue(&phone).await.map_err(problem)?))
 }
 
@@ -71,7 +73,7 @@ async fn sign_out_others(
     phone: Bearer,
     body::Json(body): body::Json<RenewBody>,
 ) -> Result<Grant, Problem> {
-    credentials::verify(phone.subject().as_str(), &body.password)?;
+    credentials::verify(&phone, phone.subject().as_str(), &body.password).await?;
     let renewed = tokens.sign_out_others(&phone, &body.refresh_token).await;
     Ok(Grant(renewed.map_err(problem)?))
 }

@@ -16,7 +16,8 @@ use super::redirect::{Destination, to, to_sign_in};
 use super::visitor::Visitor;
 use crate::app::App;
 use crate::body::Form;
-use crate::problem::Problem;
+use crate::credentials;
+use crate::problem::{Kind, Problem};
 use crate::shop::{self, CART};
 use crate::users::{self, User};
 
@@ -51,9 +52,12 @@ pub(crate) async fn confirm(
         return Ok(to(form.next.path(), Notice::InPersonOnly).into_response());
     }
 
-    let Some(user) = users::verify(&user.name, &form.password) else {
-        let page = page(&app, &session, form.next, true).await?;
-        return Ok((StatusCode::UNAUTHORIZED, page).into_response());
+    let user = match credentials::verify(&session, &user.name, &form.password).await {
+        Err(Problem::Own(Kind::WrongCredentials, _)) => {
+            let page = page(&app, &session, form.next, true).await?;
+            return Ok((StatusCode::UNAUTHORIZED, page).into_response());
+        }
+        verified => verified?,
     };
     session.confirm(user, "pwd").await?;
 

@@ -128,8 +128,11 @@ pub(crate) async fn sign_in(
         None => (&*form.user, &*form.password),
     };
 
-    match credentials::sign_in(&app, &session, name, password, device).await {
-        Ok(()) => Ok(to(return_to, Notice::SignedIn).into_response()),
+    match credentials::verify(&session, name, password).await {
+        Ok(user) => {
+            credentials::sign_in(&app, &session, user, device).await?;
+            Ok(to(return_to, Notice::SignedIn).into_response())
+        }
         Err(Problem::Own(Kind::WrongCredentials, _)) => {
             let visitor = Visitor::of(&session).await?;
             let body = body(Some(&form), return_to, &visitor);

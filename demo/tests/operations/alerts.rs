@@ -102,7 +102,8 @@ async fn a_server_with_a_wrong_key_or_none() {
 #[tokio::test]
 async fn a_store_that_fills_up() {
     let server = Server::start(&["--store", "memory:?max=10"]);
-    for _ in 0..7 {
+    // The limit on passwords takes two more records.
+    for _ in 0..5 {
         server.client().sign_in("alice").await;
     }
     assert_alerts(&[(&scrape(&server).await, 2)], &[]);

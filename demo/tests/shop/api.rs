@@ -164,19 +164,19 @@ async fn devices_are_listed_and_signed_out_by_handles_that_grant_nothing() {
     assert_eq!(problem(nobody, 401).await, "not-signed-in");
 }
 
-/// A wrong password never reaches the store, so neither the response nor its timing reveals which
-/// users exist, even during an outage.
+/// Every name is counted alike, so neither the response nor its timing reveals which users exist,
+/// even during an outage.
 #[tokio::test]
 async fn a_sign_in_does_the_same_for_a_user_that_does_not_exist() {
     let server = Server::lab();
     let client = server.client();
-    for ms in [0, 60_000] {
+    for (ms, status, kind) in [(0, 401, "wrong-credentials"), (60_000, 503, "unavailable")] {
         let fault = json!({"kind": "unavailable", "ms": ms});
         client.call_with("/api/lab/store-fault", &fault).await;
         for user in ["alice", "nobody"] {
             let body = json!({"user": user, "password": "wrong"});
             let response = client.call_with("/api/sign-in", &body).await;
-            assert_eq!(problem(response, 401).await, "wrong-credentials", "{user}");
+            assert_eq!(problem(response, status).await, kind, "{user}");
         }
     }
     assert_eq!(client.session().await["id"], json!(null));

@@ -93,13 +93,16 @@ async fn anonymous_sessions_have_a_size_limit() {
 
 #[tokio::test]
 async fn a_full_store_evicts_no_session_of_another_user() {
-    let bounds = ["--store", "memory:?max=15", "--max-sessions", "20"];
+    // The limit on passwords has three records: its salt, and a bucket for each user.
+    let bounds = ["--store", "memory:?max=18", "--max-sessions", "20"];
     let server = Server::start(&[&["--insecure-cookies"], bounds.as_slice()].concat());
     let mut clients = Vec::new();
     let users = [["alice"; 10].as_slice(), &["bob"; 5]].concat();
     for user in &users {
         clients.push(server.signed_in(user).await);
     }
+    // The two may share a bucket, which leaves room for one more.
+    server.client().try_sign_in("bob", false).await;
     for _ in 0..20 {
         let one_more = server.client();
         let refused = one_more.try_sign_in("bob", false).await;
@@ -112,7 +115,7 @@ async fn a_full_store_evicts_no_session_of_another_user() {
     for (client, user) in clients.iter().zip(&users) {
         assert_eq!(client.subject().await.as_deref(), Some(*user));
     }
-    // A user who holds two thirds of a full store gets space for a new sign-in by evicting their
+    // A user who holds most of a full store gets space for a new sign-in by evicting their
     // own sessions.
     server.client().sign_in("alice").await;
     assert_eq!(clients[0].subject().await, None);
@@ -153,4 +156,22 @@ mod timing {
             assert!(closed.is_ok(), "{closed:?}: {:?}", said.escape_ascii());
         }
     }
+}
+
+#[tokio::test]
+async fn all_ways_to_sign_in_share_ten_wrong_passwords() {
+    let server = Server::start(&["--insecure-cookies"]);
+    let client = server.client();
+    let wrong = json!({"user": "alice", "password": "a guess"});
+    for path in ["/api/sign-in", "/api/token"].repeat(5) {
+        let response = client.call_with(path, &wrong).await;
+        assert_eq!(problem(response, 401).await, "wrong-credentials");
+    }
+
+    let form = "user=alice&password=wonderland";
+    let refused = client.submit("/sign-in", form).await;
+    assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
+    let page = refused.text().await.unwrap();
+    assert!(page.contains("Please wait 10 minutes"), "{page}");
+    server.signed_in("bob").await;
 }
