@@ -4,7 +4,7 @@
 //! compares the entries before and after the handler, and makes the edits, sign-in or sign-out.
 
 use std::rc::Rc;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 use actix_web::body::MessageBody;
 use actix_web::dev::{Service, ServiceRequest, ServiceResponse, forward_ready};
@@ -47,13 +47,15 @@ where
     forward_ready!(inner);
 
     fn call(&self, request: ServiceRequest) -> Self::Future {
-        warn_if_nested(&request);
-
         let inner = Rc::clone(&self.inner);
         let settings = Arc::clone(&self.settings);
         let keeps_failed_edits = self.keeps_failed_edits;
 
         Box::pin(async move {
+            if let Err(rejection) = refuse_nesting(&request) {
+                return Ok(request.error_response(rejection));
+            }
+
             let Session(session) = Session::extract(request.request()).await?;
             let peers = match Peers::open(&session, &settings, &request).await {
                 Ok(peers) => peers,
@@ -95,20 +97,16 @@ where
 }
 
 /// actix-session has one `Session` for a request, and no way to replace it or to undo its `purge`.
-/// So two bridges around one route cannot be kept apart.
-fn warn_if_nested(request: &ServiceRequest) {
+/// Two bridges around one route would store each other's entries, and so undo a sign-out.
+fn refuse_nesting(request: &ServiceRequest) -> Result<(), SessionRejection> {
     struct Bridged;
-    static ONCE: Once = Once::new();
 
     if request.extensions_mut().insert(Bridged).is_some() {
-        ONCE.call_once(|| {
-            tracing::warn!(
-                "one `Bridge` is nested inside another. Each stores the other's session entries, \
-                 which can sign a user back in after \"sign out everywhere\": use them on separate \
-                 scopes"
-            );
-        });
+        let detail = "one `Bridge` is nested inside another, but actix-session has only one \
+                      `Session` for a request: wrap separate scopes in them";
+        return Err(SessionError::Usage { detail }.into());
     }
+    Ok(())
 }
 
 /// The `Session`s of one request, one for each version of actix-session. Dropping them settles a

@@ -124,7 +124,9 @@ impl OldStore {
         }
 
         adopted.timeouts = expiry.map(|expiry| expiry.timeouts(sessions));
-        adopted.outlives_browser = expiry.map(Expiry::outlives_browser);
+        adopted.outlives_browser = expiry
+            .map(Expiry::outlives_browser)
+            .or(settings.ends_visits_with_browser().then_some(false));
         Some(adopted)
     }
 }

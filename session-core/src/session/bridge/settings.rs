@@ -106,6 +106,12 @@ impl Settings {
             .or((!has_timeouts).then_some(self.default_expiry))
     }
 
+    /// Returns `true` if a visitor's cookie ends with the browser, as on the peer. Unless the
+    /// bridge knows where the user is, any visitor may be signed in.
+    pub(super) const fn ends_visits_with_browser(&self) -> bool {
+        self.user.is_none() && self.expiry.is_none()
+    }
+
     /// Returns the name of the entry that names the user.
     #[must_use]
     pub fn user_entry(&self) -> Option<&'static str> {
