@@ -93,10 +93,11 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
 
         let now = self.session.sessions().now_at_latest();
         if now.since(self.authenticated_at()) <= age {
-            Ok(())
-        } else {
-            Err(Problem::SIGN_IN_AGAIN.into())
+            return Ok(());
         }
+
+        self.session.explain_old_sign_in();
+        Err(Problem::SIGN_IN_AGAIN.into())
     }
 
     /// Requires that the user gave a [factor](session_core::SignIn::factor) at most `age` ago
@@ -112,7 +113,11 @@ impl<S: Deref<Target = SessionHandle>> Member<S> {
         let now = self.session.sessions().now_at_latest();
         match self.identity.factors.get(factor) {
             Some(given_at) if now.since(*given_at) <= age => Ok(()),
-            _ => Err(Problem::factor_required(factor).into()),
+            Some(_) => {
+                self.session.explain_old_sign_in();
+                Err(Problem::factor_required(factor).into())
+            }
+            None => Err(Problem::factor_required(factor).into()),
         }
     }
 }

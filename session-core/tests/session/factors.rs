@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use session_core::adapter::{CookieAction, RequestOrigin};
+use session_core::adapter::{CookieAction, Presented, RequestOrigin};
 use session_core::{
-    Identity, Keep, LimitPolicy, SessionError, SessionHandle, SignIn, Timeouts, Verified,
+    Identity, Keep, LimitPolicy, ProviderSession, SessionError, SessionHandle, SignIn, Timeouts,
+    Verified,
 };
 use test_example::User;
 
@@ -281,4 +282,45 @@ async fn a_silent_single_sign_on_is_as_old_as_its_provider_says() {
             [expected; 2]
         );
     }
+}
+
+#[tokio::test]
+async fn a_single_sign_on_without_its_time_is_not_recent() {
+    let (world, _) = World::with_users();
+    let provider: Settings = |it| it.provider(ProviderSession::new("idp", Some("1"), None));
+    let any_origin: Settings = SignIn::from_any_origin;
+    let with_password: Settings = |it| it.from_any_origin().factor("pwd");
+
+    let form = Presented::nothing;
+    let foreign_form = || form().with_origin(RequestOrigin::Foreign, "");
+    // A chain of redirects that began at a bookmark.
+    let redirect = || form().with_safe_method(true);
+
+    for (request, settings, is_recent) in [
+        (form(), provider, false),
+        (foreign_form(), any_origin, false),
+        (redirect(), any_origin, false),
+        (form(), any_origin, true),
+        (foreign_form(), with_password, true),
+    ] {
+        let session = world.sessions.open(request);
+        let sign_in = session.sign_in_as(&User::new("alice"));
+        settings(sign_in).await.unwrap();
+
+        let identity = session.identity().await.unwrap().unwrap();
+        assert_eq!(identity.authenticated_at == world.sessions.now(), is_recent);
+    }
+}
+
+#[tokio::test]
+async fn a_second_factor_after_a_single_sign_on_is_recent_and_the_first_is_not() {
+    let (world, _) = World::with_users();
+    let mut jar = Jar::default();
+    let provider: Settings = |it| it.provider(ProviderSession::new("idp", Some("1"), None));
+    begin(&world, &mut jar, provider).await;
+    finish(&world, &mut jar).await.unwrap();
+
+    let identity = identity(&world, &jar).await;
+    assert_eq!(identity.authenticated_at, world.sessions.now());
+    assert!(identity.factors["pwd"] < world.sessions.now() - MONTH);
 }

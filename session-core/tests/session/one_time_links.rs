@@ -245,3 +245,76 @@ async fn each_refusal_is_reported_once_with_its_reason() {
         assert_eq!(events, [EventKind::LinkRefused(refusal)]);
     }
 }
+
+async fn ask(world: &World, jar: &Jar) -> Result<String, SessionError> {
+    let session = world.request(jar);
+    let alice = User::new("alice");
+    session.sessions().issue_link(RESET, &alice).await
+}
+
+/// SECURITY 145
+#[tokio::test]
+async fn a_sign_out_everywhere_ends_the_links_of_the_users_own_sessions_and_no_others() {
+    for way in 0..3 {
+        let (world, _) = World::with_users();
+        let mut alice = world.signed_in("alice").await;
+        let mut intruder = world.signed_in("alice").await;
+        let of_copy = ask(&world, &alice).await.unwrap();
+        let of_intruder = ask(&world, &intruder).await.unwrap();
+        // Neither the end of its own session nor another user's sign-out ends a link.
+        world.sign_out(&mut intruder).await;
+        world.sessions.sign_out_user("bob").await.unwrap();
+        world.pass(10 * 60);
+        check(&world, &of_intruder).await.unwrap();
+
+        let others = [
+            Jar::default(),
+            world.signed_in("carol").await,
+            world.impersonating("carol", "alice").await,
+        ];
+        let lasting = join_all(others.iter().map(|jar| ask(&world, jar))).await;
+
+        match way {
+            0 => _ = world.request(&alice).sign_out_everywhere().await.unwrap(),
+            1 => world.sign_out_others(&mut alice).await,
+            _ => _ = world.sessions.sign_out_user("alice").await.unwrap(),
+        }
+        assert_fails!(spend(&world, &of_intruder).await, InvalidLink);
+        assert_fails!(spend(&world, &of_copy).await, InvalidLink);
+        for token in lasting {
+            check(&world, &token.unwrap()).await.unwrap();
+        }
+    }
+}
+
+/// SECURITY 145
+#[tokio::test]
+async fn a_link_that_races_with_a_sign_out_everywhere_does_not_survive_it() {
+    for seed in 0..100 {
+        let (world, _) = World::with_users();
+        let intruder = world.request(&world.signed_in("alice").await);
+        intruder.subject().await.unwrap();
+        world.store.yield_by(seed);
+
+        let alice = User::new("alice");
+        let asking = intruder.sessions().issue_link(RESET, &alice);
+        let (asked, ended) = tokio::join!(asking, world.sessions.sign_out_user("alice"));
+        ended.unwrap();
+        match asked {
+            Ok(token) => assert_fails!(check(&world, &token).await, InvalidLink),
+            refused => assert_fails!(refused, Ended),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_handler_can_mail_a_link_and_then_sign_its_user_out_everywhere() {
+    let (world, _) = World::with_users();
+    let session = world.request(&world.signed_in("alice").await);
+    let alice = User::new("alice");
+    let token = session.sessions().issue_link(RESET, &alice).await.unwrap();
+    session.sign_out_everywhere().await.unwrap();
+
+    world.pass(59 * 60);
+    spend(&world, &token).await.unwrap();
+}

@@ -1,6 +1,9 @@
 //! Whatever grants something checks its precondition again: a client can delay its request's body.
 
+use session_core::JsonText;
 use session_core::adapter::Presented;
+use session_core::store::record::EntryName;
+use session_core::store::{Change, SessionStore as _};
 use session_core::{SessionHandle, SignIn};
 use test_example::User;
 
@@ -77,9 +80,22 @@ async fn the_last_step_of_a_sign_in_fails_after_a_cancellation_a_sign_out_or_a_r
 async fn no_token_of_the_previous_user_reaches_a_pending_sign_in() {
     let (world, _) = World::with_users();
     let mut jar = world.signed_in("bob").await;
-    world.keep_ticket(&mut jar, "alice").await;
-    world.handle(&mut jar, first_factor).await;
+    world.renew(&mut jar).await;
     let id = world.id(&jar).await;
+
+    // The last release keeps Alice's sign-in in Bob's session.
+    let mut own = Jar::default();
+    world.keep_ticket(&mut own, "alice").await;
+    world.handle(&mut own, first_factor).await;
+    let record = world.record(&own).await;
+    let mut change = Change::new();
+    for name in ["session:ticket", "session:pending"] {
+        let text = JsonText::parse(record.get(name).unwrap()).unwrap();
+        change = change.set(EntryName::new(name).unwrap(), text);
+    }
+    world.store.inner.apply(id, &change, None).await.unwrap();
+    assert!(world.request(&jar).kept_ticket().await.unwrap().is_some());
+
     let token = world.sessions.open(Presented::vouched(id));
     assert_eq!(token.pending_sign_in().await.unwrap(), None);
     assert_eq!(token.kept_ticket().await.unwrap(), None);

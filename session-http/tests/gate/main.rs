@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use scene::Scene;
 use table::{Credential, Ending, works};
 
-/// SECURITY 35, 66, 77, 101, 109, 112, 114, 116, 118, 125, 127
+/// SECURITY 35, 66, 77, 101, 109, 112, 114, 116, 118, 125, 127, 143
 #[tokio::test(start_paused = true)]
 async fn each_credential_works_as_the_table_says_and_no_success_is_made_up() {
     let mut wrong = Vec::new();

@@ -56,7 +56,11 @@ async fn a_full_store_prevents_no_ending() {
     let mut wrong = Vec::new();
     for &(credential, _) in Credential::ALL {
         for &(ending, _) in Ending::ALL {
-            if matches!(ending, Ending::NewSignIn | Ending::Eviction) {
+            // These end a session only once they have stored a new one.
+            if matches!(
+                ending,
+                Ending::NewSignIn | Ending::FirstFactorOfAnother | Ending::Eviction
+            ) {
                 continue;
             }
             let mut scene = Box::pin(Scene::before(credential, ending, true)).await;

@@ -359,7 +359,7 @@ impl Scene {
                         .write([("n".to_owned(), "1".to_owned())].into(), None)
                         .await
                 }
-                _ => session.subject().await.and(session.insert("n", &1).await),
+                _ => session.insert("n", &1).await,
             };
             is_reported = client.post(&self.server, write).await.is_some();
             let read = client.post(&self.server, async |session| session.get("n").await);

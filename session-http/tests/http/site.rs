@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use http::Request;
 use session_core::SessionError;
+use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_http::{
     CookieOptions, InvalidSite, PreviousCookie, Problem, RequestHead, SameSite, SignInPage, Site,
     Transport,
 };
 
-use crate::world::{World, nothing, with_token};
+use crate::world::{World, as_alice, nothing, with_token};
 
 fn transport(address: &str) -> Transport {
     Transport::for_site(&Site::new(address).unwrap())
@@ -178,4 +179,71 @@ async fn a_refusal_names_plain_http_if_only_the_scheme_is_wrong() {
         assert_eq!(detail.contains("steal sessions"), is_plain, "{detail}");
         assert_eq!(detail.contains("proxy"), !is_plain, "{detail}");
     }
+}
+
+/// SECURITY 146
+#[tokio::test]
+async fn a_cookie_opens_its_session_only_on_its_own_site() {
+    let at = |address, domain: Option<&str>| {
+        let cookie = CookieOptions::new().with_name("id");
+        let cookie = domain.into_iter().fold(cookie, CookieOptions::with_domain);
+        let site = Site::allowing_http(address).unwrap();
+        Transport::for_site(&site).with_cookie(cookie.build().unwrap())
+    };
+    let shared = Some("example.com");
+
+    for (home, other, domain, opens) in [
+        ("https://a.example", "https://b.example", None, false),
+        ("https://example.com", "https://b.example.com", None, false),
+        ("https://b.example.com", "https://example.com", None, false),
+        (
+            "https://myexample.com",
+            "https://example.com",
+            shared,
+            false,
+        ),
+        (
+            "https://a.example.com",
+            "https://b.example.com",
+            shared,
+            true,
+        ),
+        ("https://example.com", "https://b.example.com", shared, true),
+        (
+            "http://example.com",
+            "https://Example.com:8443/a",
+            None,
+            true,
+        ),
+        ("https://example.com", "https://www.example.com", None, true),
+    ] {
+        let mut world = World::with(at(home, None));
+        let token = world.signed_in("1").await;
+        // A client can send any `Host`.
+        let request = || Request::get(home).header("cookie", format!("id={token}"));
+
+        world.transport = at(other, domain);
+        let subject = world.play(request(), nothing).await.subject().await;
+        assert_eq!(subject.is_some(), opens, "{home} at {other}");
+
+        // A refusal signs nobody out.
+        world.transport = at(home, None);
+        let subject = world.play(request(), nothing).await.subject().await;
+        assert!(subject.is_some());
+    }
+}
+
+#[tokio::test]
+async fn a_session_that_names_no_site_stays_signed_in() {
+    let world = World::new();
+    let as_last_release = Presented::nothing().of_cookie(["__Host-id".into()].into());
+    let session = world.sessions.open(as_last_release);
+    as_alice(&session).await;
+
+    let commit = session.commit(HandlerOutcome::Answered).await;
+    let CookieAction::Set { token, .. } = commit.cookie else {
+        panic!("{commit:?}");
+    };
+    let request = with_token(&world.sessions.encode(&token));
+    assert!(world.play(request, nothing).await.subject().await.is_some());
 }

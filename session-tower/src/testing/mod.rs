@@ -133,7 +133,9 @@ impl TestApp {
             .begin_sign_in(subject.to_string())
             .await
             .expect("the subject should be valid, and the store should work");
-        let sign_in = settings(SignIn::new(ticket)).from_any_origin();
+        // Without its time, a sign-in from any origin would not count as recent.
+        let sign_in = SignIn::new(ticket).authenticated_at(self.sessions.now());
+        let sign_in = settings(sign_in).from_any_origin();
 
         let client = self.client();
         let setup = Setup::new(move |session| {

@@ -6,8 +6,8 @@ use crate::name::EntryName;
 use crate::session::data::flash::{FLASH_LIST, is_flash};
 use crate::value::JsonText;
 
-/// The entries that a sign-in or a sign-out copies from the previous session. Reserved entries and
-/// entries of another subject are never copied.
+/// The entries that a sign-in or a sign-out copies from the previous session. Reserved entries are
+/// never copied, nor are those of another user who was signed in or had begun to sign in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Keep {
     /// All entries.

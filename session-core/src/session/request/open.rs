@@ -18,7 +18,10 @@ impl Sessions {
     /// # Ok(()) });
     /// ```
     #[must_use]
-    pub fn open(&self, presented: Presented) -> SessionHandle {
+    pub fn open(&self, mut presented: Presented) -> SessionHandle {
+        // Layers use `open_lazily`. An access token that comes here was a socket's first message.
+        presented.is_of_socket = presented.bearer.is_some() && !presented.is_refresh_token();
+
         let read = move |sessions: &Self| (sessions.client.clone(), presented.clone());
         self.start_cleanup();
 

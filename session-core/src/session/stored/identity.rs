@@ -19,8 +19,8 @@ pub struct Identity {
     #[doc(alias = "impersonator")]
     pub actor: Option<Subject>,
     /// The time of the sign-in, or of the last [confirmation](crate::SessionHandle::confirm). A web
-    /// view begins with that of the phone, and an [adopted](crate::Adoption) session with the
-    /// epoch.
+    /// view begins with that of the phone, and an [adopted](crate::Adoption) session or a single
+    /// sign-on without [its time](crate::SignIn::authenticated_at) with 1970.
     #[doc(alias = "auth_time")]
     pub authenticated_at: Timestamp,
     /// The [factors](crate::SignIn::factor) that the user has given, each with its last time.

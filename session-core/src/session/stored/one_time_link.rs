@@ -25,6 +25,9 @@ pub(crate) struct OneTimeLink {
     /// The digest of the user's stamp (`Users::stamp`) and of the address that the link was sent
     /// to.
     pub(crate) recipient: Digest,
+    /// Set if the user's own session has asked for it: see `auth/link_anchors.rs`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) anchor: Option<SessionId>,
 }
 
 impl Metadata for OneTimeLink {

@@ -1,4 +1,4 @@
-//! The moves with one-time links. They need no session, so they are woven into a finished story,
+//! The moves with one-time links. Most need no session, so they are woven into a finished story,
 //! and take no room from the moves that do.
 
 use super::Generator;
@@ -6,7 +6,7 @@ use super::tables::TROUBLES;
 use crate::moves::{Click, Edit, Move, Purpose};
 use crate::story::{Step, Story, Trouble};
 
-pub(super) const NAMES: [&str; 3] = ["MailLink", "FollowLink", "EndLinks"];
+pub(super) const NAMES: [&str; 4] = ["MailLink", "AskForLink", "FollowLink", "EndLinks"];
 
 impl Generator {
     pub(super) fn weave_mail(&mut self, story: &mut Story) {
@@ -36,9 +36,10 @@ impl Generator {
     fn mail_move(&mut self, is_first: bool) -> Move {
         use Purpose::{Confirmation, Reset};
         let purpose = self.pick(&[Reset, Reset, Reset, Confirmation]);
-        match self.below(if is_first { 1 } else { 9 }) {
-            0 | 1 => Move::MailLink(self.user(), purpose),
-            2 => Move::EditUser(self.user(), Edit::Address),
+        match self.below(if is_first { 1 } else { 10 }) {
+            0..3 if self.chance(0.5) => Move::AskForLink(self.device(), purpose),
+            0..3 => Move::MailLink(self.user(), purpose),
+            6 => Move::EditUser(self.user(), Edit::Address),
             3 => Move::FollowLink(self.any(), Click::Scan),
             4 => Move::FollowLink(self.any(), Click::Twice(self.rng.u8(..))),
             5 => Move::EndLinks(self.any()),
@@ -50,6 +51,6 @@ impl Generator {
 const fn is_mail(step: &Step) -> bool {
     matches!(
         step.action,
-        Move::MailLink(..) | Move::FollowLink(..) | Move::EndLinks(_)
+        Move::MailLink(..) | Move::AskForLink(..) | Move::FollowLink(..) | Move::EndLinks(_)
     )
 }

@@ -257,8 +257,6 @@ impl Generator {
             Device::Phone(_) => vec![
                 Move::Refresh(device),
                 Move::WebViewLink(device),
-                Move::ChangePassword(device),
-                Move::ChangePasswordAndTokens(device),
                 Move::TokensChangePassword(device),
                 Move::TokensSignOutOthers(device),
             ],
@@ -282,9 +280,7 @@ impl Generator {
 
     fn point(&mut self, action: Move) -> Point {
         let waits = match action {
-            Move::ChangePassword(_)
-            | Move::ChangePasswordAndTokens(_)
-            | Move::TokensChangePassword(_) => 2,
+            Move::ChangePassword(_) | Move::TokensChangePassword(_) => 2,
             Move::EnterCode(..) | Move::SecondFactor(_) | Move::RefreshEntry(_) => 1,
             Move::PhoneSignIn(..) | Move::SignInAs(Device::Phone(_), ..) => 1,
             _ => 0,
@@ -321,6 +317,7 @@ impl Generator {
     fn submitted(&mut self) -> Submitted {
         let forms = [
             Submitted::Confirmation(self.factor()),
+            Submitted::BothFactors,
             Submitted::FirstFactor(self.user()),
             Submitted::Code,
         ];

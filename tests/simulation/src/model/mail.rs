@@ -1,4 +1,4 @@
-//! One-time links. They depend on their user's row, and on no session.
+//! One-time links. They depend on their user's row, and on no single session.
 
 use super::{Checked, End, Model, Moment, Truth, ensure};
 use crate::moves::Purpose;
@@ -13,6 +13,8 @@ pub(crate) struct Link {
     pub(crate) issued: Moment,
     pub(crate) end: End,
     pub(crate) is_spent: bool,
+    /// Set if its user's own session has asked for it.
+    pub(crate) is_own: bool,
 }
 
 impl Link {

@@ -44,6 +44,8 @@ pub(crate) struct Session {
     pub(super) stamp: Stamp,
     pub(crate) proofs: Vec<Proof>,
     pub(super) submissions: Vec<Submission>,
+    /// The users who have taken the first step of a sign-in in it.
+    pub(crate) begun_by: Vec<(User, Truth)>,
     /// The calls of `cancel_sign_in`.
     pub(crate) cancellations: Vec<(Moment, Truth)>,
 
@@ -143,6 +145,7 @@ impl Model<'_> {
             stamp: Stamp::NONE,
             proofs: Vec::new(),
             submissions: Vec::new(),
+            begun_by: Vec::new(),
             cancellations: Vec::new(),
             began: self.now,
             last_used: self.now,

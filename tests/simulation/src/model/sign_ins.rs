@@ -40,7 +40,11 @@ impl Attempt {
 
     /// Whether the provider has asked for nothing, because the user signed in there an hour ago.
     pub(crate) const fn is_silent(self) -> bool {
-        self.password.is_none() && matches!(self.claims(), Some(Claims(_, Names::Both(2))))
+        self.password.is_none()
+            && matches!(
+                self.claims(),
+                Some(Claims(_, Names::Both(2) | Names::Sid(2)))
+            )
     }
 
     pub(crate) const fn claims(self) -> Option<Claims> {
@@ -90,6 +94,10 @@ impl Model<'_> {
                 for s in sessions {
                     self.sign_out(s, happens.perhaps(), cause);
                 }
+
+                // E35.
+                let happens = happens.min(self.unless_troubled());
+                self.end_links(happens, cause, |link| link.is_own && link.row.user == user);
             }
             Revoked::Provider(logout) => {
                 for s in self.select(|it| is_named(it.claims, logout)) {
@@ -312,7 +320,7 @@ impl Model<'_> {
             self.sessions[s].end.advance(end, happens);
         }
         if let Some(previous) = previous {
-            self.take_over(s, previous);
+            self.take_over(s, user, previous);
         }
         let is_kept = |max| self.counted(user).len() <= max;
         let limit = self.setup.limit;
@@ -320,20 +328,43 @@ impl Model<'_> {
         Ok(())
     }
 
-    /// The same user keeps the entries of the previous session. Anybody else ends it at once.
-    fn take_over(&mut self, s: SessionNo, previous: SessionNo) {
+    /// Whether somebody other than `user` is signed in to a session, or has begun to sign in.
+    pub(crate) fn is_of_another(&self, s: SessionNo, user: User) -> Truth {
+        let session = &self.sessions[s];
+        let has_other_user =
+            self.actor_of(s).is_some() || session.user.is_some_and(|it| it != user);
+
+        // A step that was held may have seen the session before the other user came.
+        let is_seen = Truth::from(self.held_since.is_none()).max(Truth::Maybe);
+        let others = session.begun_by.iter().filter(|(other, _)| *other != user);
+        others
+            .map(|(_, happened)| is_seen.min(*happened))
+            .fold(has_other_user.into(), Truth::max)
+    }
+
+    /// Ends a session in whose browser another user signs in, and that of its impersonator.
+    pub(crate) fn end_for_another(&mut self, s: SessionNo, happens: Truth) {
+        let happens = happens.min(self.unless_troubled());
+        let cause = "another user's sign-in";
+        if self.actor_of(s).is_some() {
+            self.sign_out(self.device_of(s), happens, cause);
+        }
+        self.sign_out(s, happens, cause);
+    }
+
+    /// The same user keeps the entries of the previous session, and nobody else gets them.
+    fn take_over(&mut self, s: SessionNo, user: User, previous: SessionNo) {
         let before = self.sessions[previous].clone();
         if let Some(outlived) = before.outlives {
             self.sign_out(outlived, Truth::Maybe, "a sign-in");
         }
-        let is_impersonating = self.actor_of(previous).is_some();
-        if is_impersonating || before.user.is_some() && before.user != self.sessions[s].user {
-            let happens = self.is_live(s).min(self.unless_troubled());
-            let cause = "another user's sign-in";
-            if is_impersonating {
-                self.sign_out(self.device_of(previous), happens, cause);
-            }
-            return self.sign_out(previous, happens, cause);
+        if self.actor_of(previous).is_some() || before.user.is_some_and(|it| it != user) {
+            return self.end_for_another(previous, self.is_live(s));
+        }
+
+        let is_copied = !self.is_of_another(previous, user);
+        if is_copied == Truth::No {
+            return;
         }
         let (mut notes, mut count) = (before.notes, before.count);
         for (_, end) in notes.iter_mut().filter(|_| self.held_since.is_some()) {
@@ -341,7 +372,11 @@ impl Model<'_> {
                 *end = End::NEVER;
             }
         }
-        if self.is_live(previous).min(self.unless_troubled()) != Truth::Yes {
+        if is_copied
+            .min(self.is_live(previous))
+            .min(self.unless_troubled())
+            != Truth::Yes
+        {
             notes.push((None, End::NEVER));
             count = 0..=*count.end();
         }

@@ -66,6 +66,7 @@ impl fmt::Display for Former {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Submitted {
     Confirmation(Factor),
+    BothFactors,
     FirstFactor(User),
     Code,
 }

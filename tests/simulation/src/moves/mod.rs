@@ -50,6 +50,8 @@ pub(crate) enum Move {
     OpenStream(Device),
     /// A stream that drops its call of `ended` at each message.
     OpenSocket(Device),
+    /// A socket that asks for its user at each message, and does not wait for `ended`.
+    OpenChat(Device),
     ListDevices(Device),
     LateResponse(usize),
 
@@ -90,9 +92,9 @@ pub(crate) enum Move {
     // The application's users: `play/users.rs`.
     EditUser(User, Edit),
     ChangePassword(Device),
-    /// The same handler calls `Tokens::renew`, too.
-    ChangePasswordAndTokens(Device),
     Confirm(Device, Factor),
+    /// With the password and a code, in one form.
+    ConfirmBoth(Device),
     /// Requests a route that needs a recent sign-in.
     Checkout(Device),
     /// Requests a route that needs a recent one-time code.
@@ -100,6 +102,8 @@ pub(crate) enum Move {
 
     // One-time links: `play/mail.rs`.
     MailLink(User, Purpose),
+    /// A device asks for a link for the user who is signed in there.
+    AskForLink(Device, Purpose),
     /// Somebody follows one of all links that were ever mailed.
     FollowLink(usize, Click),
     /// The application ends all links with the user and the purpose of this one.
@@ -195,7 +199,6 @@ impl Move {
                 )
                 | Self::SignOutOthers(_)
                 | Self::ChangePassword(_)
-                | Self::ChangePasswordAndTokens(_)
                 | Self::TokensChangePassword(_)
                 | Self::RenewTokens(_)
                 | Self::TokensSignOutOthers(_)
@@ -234,10 +237,11 @@ impl Move {
                 | Self::FirstFactor(..)
                 | Self::EnterCode(..)
                 | Self::ChangePassword(_)
-                | Self::ChangePasswordAndTokens(_)
                 | Self::TokensChangePassword(_)
                 | Self::Confirm(..)
+                | Self::ConfirmBoth(_)
                 | Self::MailLink(..)
+                | Self::AskForLink(..)
                 | Self::FollowLink(..)
                 | Self::EndLinks(_)
                 | Self::SendTwice(..)

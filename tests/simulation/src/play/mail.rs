@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use session_core::{LinkPurpose, SessionHandle};
+use session_core::{LinkPurpose, SessionError, SessionHandle};
 
 use super::request::{Exchange, InFlight, Outcome, Reply, Route};
 use super::tokens::BLANK;
 use super::{Player, pick};
 use crate::model::{Checked, End, Link, Truth, ensure};
-use crate::moves::{Click, Purpose, User};
+use crate::moves::{Click, Device, Purpose, User};
 use crate::setup::MINUTE;
 use crate::world::Row;
 
@@ -39,7 +39,40 @@ impl Player<'_> {
             issued,
             end: End::after(issued, LIFETIME, "its lifetime"),
             is_spent: false,
+            is_own: false,
         }));
+        Ok(())
+    }
+
+    pub(super) async fn ask_for_link(&mut self, device: Device, purpose: Purpose) -> Checked {
+        narrate!(self, "{device} asks for a link: {purpose:?}");
+        let handler = async move |session: SessionHandle, _| {
+            let row: Row = session.user().await?.ok_or(SessionError::NotSignedIn)?;
+            let token = session
+                .sessions()
+                .issue_link(defined(purpose), &row)
+                .await?;
+            Ok::<_, SessionError>((token, row))
+        };
+        let reply = self.request(device, Route::Post, handler).await?;
+        reply.expect("a mail", &[self.signed_in(reply.opened)])?;
+        let (Some(s), Some((token, row))) = (reply.opened, reply.value) else {
+            return Ok(());
+        };
+
+        // A request that was held may have stored its link before the steps in between.
+        let issued = self.model.now;
+        let may_have_ended = Truth::from(self.resumed.is_some()).perhaps();
+        let meanwhile = End::at(issued, "another step").only_if(may_have_ended);
+        self.model.links.push(Link {
+            token,
+            purpose,
+            row,
+            issued,
+            end: End::after(issued, LIFETIME, "its lifetime").or(meanwhile),
+            is_spent: false,
+            is_own: self.model.actor_of(s).is_none(),
+        });
         Ok(())
     }
 

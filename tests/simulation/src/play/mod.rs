@@ -224,6 +224,7 @@ impl<'a> Player<'a> {
             Move::Renew(browser) => self.renew(browser).await,
             Move::OpenStream(browser) => self.open_stream(browser).await,
             Move::OpenSocket(browser) => self.open_socket(browser).await,
+            Move::OpenChat(browser) => self.open_chat(browser).await,
             Move::ListDevices(device) => self.list_devices(device).await,
             Move::LateResponse(nth) => self.late_response(nth),
 
@@ -251,15 +252,14 @@ impl<'a> Player<'a> {
 
             Move::EditUser(user, edit) => self.edit_user(user, edit),
             Move::ChangePassword(device) => self.change_password(device, Calls::Session).await,
-            Move::ChangePasswordAndTokens(phone) => {
-                self.change_password(phone, Calls::SessionThenRenew).await
-            }
             Move::TokensChangePassword(phone) => self.change_password(phone, Calls::Tokens).await,
-            Move::Confirm(device, factor) => self.confirm(device, factor).await,
+            Move::Confirm(device, factor) => self.confirm(device, Some(factor)).await,
+            Move::ConfirmBoth(device) => self.confirm(device, None).await,
             Move::Checkout(browser) => self.prove(browser, Route::Checkout).await,
             Move::StepUp(browser) => self.prove(browser, Route::StepUp).await,
 
             Move::MailLink(user, purpose) => self.mail_link(user, purpose).await,
+            Move::AskForLink(device, purpose) => self.ask_for_link(device, purpose).await,
             Move::FollowLink(nth, click) => self.follow_link(nth, click).await,
             Move::EndLinks(nth) => self.end_links(nth).await,
 

@@ -443,6 +443,12 @@ impl Player<'_> {
         [self.signed_in(opened), ("acting", actor.is_some().into())]
     }
 
+    /// The refusal of a call that replaces the cookie, in a request with a token.
+    pub(super) fn no_cookie<T>(&self, reply: &Reply<T>) -> (&'static str, Truth) {
+        let has_token = self.is_token(reply.presented) && reply.opened.is_some();
+        ("no-cookie", has_token.into())
+    }
+
     /// The refusal of a call that needs a user.
     pub(super) fn signed_in(&self, opened: Option<SessionNo>) -> (&'static str, Truth) {
         ("not-signed-in", self.user_of(opened).is_none().into())
@@ -450,15 +456,25 @@ impl Player<'_> {
 }
 
 pub(super) async fn inspect(session: &SessionHandle) -> Result<Option<Seen>, SessionError> {
-    // First, because this ends the session of a user who is gone.
-    let identity = session.identity().await?;
+    // Before anything asks who is signed in: an entry alone must end the session of a banned user.
+    let note = session.get(NOTE).await?;
     let Some(id) = session.id().await? else {
         return Ok(None);
     };
+
+    let identity = session.identity().await?;
     Ok(Some(Seen {
         id,
         user: identity.as_ref().map(|it| it.subject.to_string()),
         actor: identity.and_then(|it| Some(it.actor?.to_string())),
-        note: session.get(NOTE).await?,
+        note,
     }))
+}
+
+/// Turns the error that names `Tokens` into a refusal. As a 500, it would pass for a failure.
+pub(super) fn as_refusal(error: SessionError) -> SessionError {
+    match error {
+        SessionError::Usage { detail } if detail.contains("`Tokens::") => SessionError::NoCookie,
+        error => error,
+    }
 }

@@ -10,6 +10,7 @@ impl Player<'_> {
     pub(super) async fn send_twice(&mut self, browser: Device, form: Submitted) -> Checked {
         let action = match form {
             Submitted::Confirmation(factor) => Move::Confirm(browser, factor),
+            Submitted::BothFactors => Move::ConfirmBoth(browser),
             Submitted::FirstFactor(user) => Move::FirstFactor(browser, Login::Plain(user), None),
             Submitted::Code => Move::EnterCode(0, Code::Right),
         };

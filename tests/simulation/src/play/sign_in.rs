@@ -8,7 +8,7 @@ use session_core::{Clock as _, EndCause, EventKind, SessionError, SessionHandle,
 use super::Player;
 use super::request::{Outcome, Reply, Route};
 use crate::model::{Attempt, Checked, End, Revoked, SessionNo, Truth, ensure};
-use crate::moves::{Device, Login};
+use crate::moves::{Claims, Device, Login, Names, User};
 use crate::setup::HOUR;
 use crate::story::Point;
 use crate::world::provider;
@@ -45,7 +45,7 @@ impl Player<'_> {
         let handler = async move |session: SessionHandle, _| session.keep_ticket(&kept).await;
         let reply = self.request(browser, Route::Post, handler).await?;
         let happens = reply.expect("keeping a ticket", &[])?;
-        let session = self.first_step_done(&reply, happens, "keep_ticket");
+        let session = self.first_step_done(&reply, login.user(), happens, "keep_ticket")?;
         self.client(browser).kept_ticket = session.map(|session| KeptTicket {
             attempt,
             ticket,
@@ -58,9 +58,10 @@ impl Player<'_> {
     pub(super) fn first_step_done(
         &mut self,
         reply: &Reply<()>,
+        user: User,
         happens: Truth,
         cause: &'static str,
-    ) -> Option<SessionNo> {
+    ) -> Checked<Option<SessionNo>> {
         if let Some(s) = reply.opened {
             // A cancellation while the step was held may have come before it.
             let held_since = self.model.held_since.unwrap_or(Duration::MAX);
@@ -70,6 +71,14 @@ impl Player<'_> {
                 }
             }
 
+            let is_of_another = self.model.is_of_another(s, user);
+            let is_kept = reply.outcome == Outcome::Done && reply.created.is_none();
+            ensure!(
+                !is_kept || is_of_another.allows(false),
+                "a first step keeps another user's session"
+            );
+            self.model.end_for_another(s, is_of_another.min(happens));
+
             // With an old cookie, the step gets a session of its own, and nothing is revoked.
             let is_renewed = match reply.created {
                 Some(created) => {
@@ -78,11 +87,19 @@ impl Player<'_> {
                 }
                 None => happens,
             };
+            let is_renewed = is_renewed.min(!is_of_another);
             self.model
                 .revoke_credentials(s, reply.cookie, is_renewed, cause);
+            if reply.created.is_none() {
+                self.model.sessions[s].begun_by.push((user, is_renewed));
+            }
         }
-        let cookie = reply.cookie.filter(|_| reply.outcome == Outcome::Done)?;
-        Some(self.model.credentials[cookie].session)
+
+        if let Some(s) = reply.created {
+            self.model.sessions[s].begun_by.push((user, happens));
+        }
+        let cookie = reply.cookie.filter(|_| reply.outcome == Outcome::Done);
+        Ok(cookie.map(|cookie| self.model.credentials[cookie].session))
     }
 
     pub(super) async fn second_factor(&mut self, nth: usize) -> Checked {
@@ -221,12 +238,20 @@ impl Player<'_> {
         attempt: Attempt,
     ) -> impl FnOnce(SignIn<P>) -> SignIn<P> + Send + use<P> {
         let timeouts = attempt.lifetime().map(|own| self.world.timeouts(own));
-        let auth_time = self.world.clock.now() - HOUR;
+        let auth_time = match attempt.claims() {
+            // A time in the future counts as now.
+            _ if !attempt.is_silent() => Some(self.world.clock.now() + 24 * HOUR),
+            Some(Claims(_, Names::Both(_))) => Some(self.world.clock.now() - HOUR),
+            // Its handler passes no time.
+            _ => None,
+        };
         move |sign_in| match (attempt.claims(), timeouts, attempt.device) {
-            (Some(claims), ..) if attempt.is_silent() => sign_in
-                .provider(provider::session(claims))
-                .authenticated_at(auth_time),
-            (Some(claims), ..) => sign_in.provider(provider::session(claims)),
+            (Some(claims), ..) => {
+                let sign_in = sign_in.provider(provider::session(claims));
+                auth_time
+                    .into_iter()
+                    .fold(sign_in, SignIn::authenticated_at)
+            }
             (_, Some(own), Device::Phone(_)) => sign_in.timeouts(own),
             (_, Some(own), _) => sign_in.remember(own.absolute()),
             (None, None, _) => sign_in,

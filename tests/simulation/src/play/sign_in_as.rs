@@ -64,7 +64,7 @@ impl Player<'_> {
             Truth::No => happens,
             _ => happens.min(!self.check_repetition(&reply, form)?),
         };
-        let session = self.first_step_done(&reply, is_first, "a first factor");
+        let session = self.first_step_done(&reply, login.user(), is_first, "a first factor")?;
         if let Some(c) = reply.opened.and(reply.presented) {
             let is_renewed =
                 Truth::from(reply.created.is_none()).max(!self.model.unless_troubled());

@@ -8,8 +8,8 @@ use session_token::Tokens;
 
 use super::Player;
 use super::pages::no_op;
-use super::request::{Outcome, Route};
-use crate::model::{Checked, Proof, Truth, ensure};
+use super::request::{Outcome, Route, as_refusal};
+use crate::model::{Checked, Kind, Proof, Revoked, Truth, ensure};
 use crate::moves::{Device, Edit, Factor, Submitted, User};
 use crate::setup::MINUTE;
 use crate::story::{Point, Trouble};
@@ -19,7 +19,6 @@ use crate::world::Row;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Calls {
     Session,
-    SessionThenRenew,
     Tokens,
 }
 
@@ -36,7 +35,7 @@ impl Player<'_> {
         let token = self
             .client(device)
             .refresh_token
-            .filter(|_| calls != Calls::Session);
+            .filter(|_| calls == Calls::Tokens);
         let (database, hold) = (self.world.database.clone(), self.world.hold.clone());
         let saved = Arc::new(OnceLock::new());
         let password = Arc::clone(&saved);
@@ -55,47 +54,62 @@ impl Player<'_> {
                 hold.pass(Point::Handler).await;
                 Ok(row)
             };
-            if let (Calls::Tokens, Some(text)) = (calls, &text) {
+            if let Some(text) = &text {
                 return Ok(Some(tokens.change_password(&session, text, save).await?));
             }
-            session.change_password(save).await?;
-            Ok::<_, Rejection>(match text {
-                Some(text) => Some(tokens.renew(&session, &text).await?),
-                None => None,
-            })
+            session.change_password(save).await.map_err(as_refusal)?;
+            Ok::<_, Rejection>(None)
         };
         let reply = self.request(device, Route::Post, handler).await?;
         let saved = saved.get().copied();
-        if let (Calls::Tokens, Some(token), Outcome::Refused(_), None) =
-            (calls, token, &reply.outcome, saved)
-        {
+        if let (Some(token), Outcome::Refused(_), None) = (token, &reply.outcome, saved) {
             return self.tokens_renewed(device, token, &reply);
         }
+
+        let [signed_in, in_person] = self.in_person(reply.opened);
+        let mut no_cookie = self.no_cookie(&reply);
+        no_cookie.1 = no_cookie.1.min(token.is_none().into());
+        ensure!(
+            saved.is_none() || no_cookie.1 == Truth::No,
+            "a new password leaves its tokens valid"
+        );
         let happens = match (&reply.outcome, saved.and(token)) {
             // The refusal may be that of the token.
             (Outcome::Refused(_), Some(_)) => Truth::Maybe,
-            _ => reply.expect(cause, &self.in_person(reply.opened))?,
+            _ => reply.expect(cause, &[signed_in, in_person, no_cookie])?,
         };
+        let happens = happens.min(!no_cookie.1);
         self.check_grant(cause, &reply, saved.is_some())?;
         if let Some((s, _)) = self.user_of(reply.opened) {
             self.model
                 .change_password(self.model.device_of(s), saved, happens);
         }
         self.others_signed_out(&reply, happens, cause);
+
+        // A web view cannot replace the tokens of its phone, so both are signed out.
+        if let Some((s, user)) = self.user_of(reply.opened)
+            && matches!(self.model.sessions[s].kind, Kind::WebView(_))
+        {
+            let whom = Revoked::User { user, except: None };
+            self.model.sign_out_all(whom, happens, cause);
+        }
         match token.filter(|_| happens != Truth::No) {
             Some(token) => self.tokens_renewed(device, token, &reply),
             None => Ok(()),
         }
     }
 
-    pub(super) async fn confirm(&mut self, device: Device, factor: Factor) -> Checked {
-        narrate!(self, "{device} confirms with {factor:?}");
+    /// Confirms with one factor, or with `None` with both.
+    pub(super) async fn confirm(&mut self, device: Device, factor: Option<Factor>) -> Checked {
+        let factors = factor.map_or(vec![Factor::Password, Factor::Otp], |it| vec![it]);
+        narrate!(self, "{device} confirms with {factors:?}");
+        let names = Vec::from_iter(factors.iter().map(|factor| factor.name()));
         let handler = async move |session: SessionHandle, _| {
             let row: Row = session.user_to_confirm().await?;
-            session.confirm(&row, factor.name()).await
+            session.confirm(&row, names.as_slice()).await
         };
         let reply = self.request(device, Route::Post, handler).await?;
-        let form = Submitted::Confirmation(factor);
+        let form = factor.map_or(Submitted::BothFactors, Submitted::Confirmation);
         let is_first = !self.check_repetition(&reply, form)?;
         let [mut signed_in, in_person] = self.in_person(reply.opened);
         signed_in.1 = signed_in.1.min(is_first.max(Truth::Maybe));
@@ -112,12 +126,14 @@ impl Player<'_> {
         let model = &mut self.model;
         model.revoke_credentials(s, reply.cookie, happens, "confirm");
         model.submit(c, form, happens);
-        model.sessions[s].proofs.push(Proof {
-            factor: Some(factor),
-            at: model.now,
-            happened: happens,
-            since: reply.cookie.unwrap_or(model.credentials.len()),
-        });
+        for factor in factors {
+            model.sessions[s].proofs.push(Proof {
+                factor: Some(factor),
+                at: model.now,
+                happened: happens,
+                since: reply.cookie.unwrap_or(model.credentials.len()),
+            });
+        }
         Ok(())
     }
 
