@@ -3,8 +3,11 @@
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, mpsc};
+use std::time::Duration;
 
-use session_tower::{BoxError, Event, ManualClock, SessionLayer, Sessions, Site, Subject, Users};
+use session_tower::{
+    BoxError, Event, ManualClock, SessionLayer, Sessions, Site, Subject, Timeouts, Users,
+};
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Script, Verb};
 use tokio::net::TcpListener;
@@ -77,6 +80,8 @@ impl Default for World {
         let (sender, addresses) = mpsc::channel();
         let sessions = Sessions::builder(store.clone())
             .clock(clock.clone())
+            // Some recipes run on a development address, where this is not the default.
+            .timeouts(Timeouts::default().with_renewal(Duration::from_secs(15 * 60)))
             .users(db.users.clone())
             .observer(move |event: &Event| _ = sender.send(event.client.address))
             .build();
