@@ -9,7 +9,6 @@ use store_sqlite::SqliteStore;
 use crate::target::refused;
 
 pub(crate) async fn open(url: &str) -> Result<SqliteStore, StoreError> {
-    let path = path(url)?;
     let file = file(url);
 
     // SQLite's own error would only say that it cannot open the file.
@@ -22,41 +21,33 @@ pub(crate) async fn open(url: &str) -> Result<SqliteStore, StoreError> {
             folder.display()
         )));
     }
-    SqliteStore::open(path).await
+    SqliteStore::open(path(url)).await
 }
 
 /// Opens a file only if it exists: a tool with a mistake in its URL should not create another one.
 pub(crate) async fn open_existing(url: &str) -> Result<SqliteStore, StoreError> {
-    let path = path(url)?;
     let file = file(url);
 
-    if !Path::new(&file).exists() {
+    // The store refuses an empty path with better advice.
+    if !file.is_empty() && !Path::new(&file).exists() {
         return Err(refused(format!("the file {file} does not exist")));
     }
-    SqliteStore::builder(path).existing().open().await
+    SqliteStore::builder(path(url)).existing().open().await
 }
 
 /// Returns what to pass to the store: a plain path, or the URL itself.
-fn path(url: &str) -> Result<&str, StoreError> {
-    if matches!(url, "sqlite:" | "sqlite://" | "file:" | "file://") {
-        return Err(refused(
-            "the URL has no file path: expected `sqlite:FILE`, or `sqlite::memory:` for an \
-             in-memory database"
-                .to_owned(),
-        ));
-    }
-
+fn path(url: &str) -> &str {
     match url.strip_prefix("sqlite:") {
         // An existing file is taken literally, since its name may not have been percent-encoded.
-        Some(plain) if Path::new(plain).exists() => Ok(plain),
-        _ => Ok(url),
+        Some(plain) if Path::new(plain).is_file() => plain,
+        _ => url,
     }
 }
 
 /// The path of the file, decoded.
 fn file(url: &str) -> String {
     let (_, path) = url.split_once(':').unwrap_or(("", url));
-    if Path::new(path).exists() {
+    if Path::new(path).is_file() {
         return path.to_owned();
     }
 

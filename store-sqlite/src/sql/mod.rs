@@ -6,5 +6,6 @@ pub(crate) mod file;
 pub(crate) mod migrate;
 mod statements;
 pub(crate) mod step;
+pub(crate) mod synchronous;
 pub(crate) mod transaction;
 mod view;

@@ -7,10 +7,25 @@ use rusqlite::{Connection, Result};
 pub(crate) struct Transaction<'a>(&'a Connection);
 
 impl<'a> Transaction<'a> {
-    /// Begins a transaction. One that `writes` takes the lock on the file at once, before it reads.
-    pub(crate) fn begin(connection: &'a Connection, writes: bool) -> Result<Self> {
+    /// Begins a transaction that only reads.
+    pub(crate) fn read(connection: &'a Connection) -> Result<Self> {
         let transaction = Self(connection);
-        transaction.run(if writes { "BEGIN IMMEDIATE" } else { "BEGIN" })?;
+        transaction.run("BEGIN")?;
+        Ok(transaction)
+    }
+
+    /// Begins a transaction that takes the lock on the file at once, before it reads.
+    pub(crate) fn write(connection: &'a Connection, waits_for_disk: bool) -> Result<Self> {
+        let transaction = Self(connection);
+
+        // SQLite applies this when it prepares the statement, so that must not be cached.
+        connection.execute_batch(if waits_for_disk {
+            "PRAGMA synchronous = FULL"
+        } else {
+            "PRAGMA synchronous = NORMAL"
+        })?;
+
+        transaction.run("BEGIN IMMEDIATE")?;
         Ok(transaction)
     }
 
@@ -26,7 +41,7 @@ impl<'a> Transaction<'a> {
 impl Drop for Transaction<'_> {
     fn drop(&mut self) {
         if !self.0.is_autocommit() {
-            // If this fails, so does the next `begin`, which tries it again.
+            // If this fails, so does the next transaction, which tries it again.
             let _ = self.run("ROLLBACK");
         }
     }

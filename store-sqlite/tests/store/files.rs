@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rusqlite::{Connection, TransactionBehavior};
-use session_core::store::SessionStore;
+use session_core::store::{ErrorKind, SessionStore};
 use session_core::{Clock as _, SystemClock};
 use store_sqlite::SqliteStore;
 use test_servers::eventually;
@@ -169,11 +169,62 @@ async fn a_url_that_allows_no_new_file_gets_none() {
     }
 }
 
+/// An unset variable leaves these. SQLite would open a temporary database.
+#[tokio::test]
+async fn an_empty_path_is_refused_unless_the_url_asks_for_memory() {
+    for path in [
+        "",
+        "sqlite:",
+        "sqlite://",
+        "sqlite://?mode=rwc",
+        "sqlite:?synchronous=full",
+        "file:",
+        "file://",
+        "file://localhost",
+        "file:?cache=shared",
+    ] {
+        let error = SqliteStore::open(path).await.expect_err(path);
+        assert_eq!(error.kind(), ErrorKind::Config, "{path}");
+        assert!(error.in_words().contains("no file path"), "{error:?}");
+    }
+
+    for path in [
+        ":memory:",
+        "sqlite::memory:",
+        "file::memory:",
+        "sqlite://?mode=memory",
+        "file:?vfs=memdb",
+    ] {
+        let builder = SqliteStore::builder(path).timeout(TIME_LIMIT);
+        visitor(&builder.open().await.expect(path)).await;
+    }
+}
+
+#[tokio::test]
+async fn an_unknown_or_contradictory_level_of_synchronous_is_refused() {
+    let file = File::new();
+    let with = |query| SqliteStore::builder(format!("sqlite:{}?{query}", file.path().display()));
+
+    for builder in [
+        with("synchronous=off"),
+        with("synchronous"),
+        with("synchronous=full&synchronous=normal"),
+        with("synchronous=normal").synchronous_full(),
+    ] {
+        let error = builder.open().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Config);
+        assert!(error.in_words().contains("`synchronous`"), "{error:?}");
+    }
+
+    let agreeing = with("synchronous=normal").synchronous_normal();
+    agreeing.timeout(TIME_LIMIT).open().await.unwrap();
+}
+
 /// SQLite would go on with the file that nobody can open any more.
 #[cfg(unix)]
 #[tokio::test]
 async fn a_file_that_was_deleted_or_replaced_is_an_error_until_it_is_back() {
-    use session_core::store::{ErrorKind, Freshness};
+    use session_core::store::Freshness;
     use test_support::sessions::try_visitor;
 
     let file = File::new();

@@ -17,8 +17,8 @@
 //!
 //! A [`Balancer`], a [`Pooler`], an [`OpenIdServer`] and [`mysql`] are always this machine's
 //! programs. An [`Authority`] issues certificates, for these servers and for the nodes of a
-//! cluster, and a [`Provider`] signs users out. A [`SmallDisk`] can be full, and [`nodes`] are
-//! processes that a test controls.
+//! cluster, and a [`Provider`] signs users out. A [`SmallDisk`] can be full, a [`BlockDisk`] can
+//! lose power, and [`nodes`] are processes that a test controls.
 //!
 //! [`redis`], [`redis_cluster`], [`redis_sentinel`], [`postgres`] and [`mysql`] are one each for
 //! all tests of a process, which keep apart by prefix or schema. Whatever was started here ends
@@ -65,7 +65,7 @@ pub use application::Application;
 pub use authority::Authority;
 pub use balancer::Balancer;
 pub use device::DeviceKey;
-pub use disk::SmallDisk;
+pub use disk::{BlockDisk, SmallDisk};
 pub use markdown::{code_block, code_blocks};
 pub use mysql::{MySqlServer, mysql};
 pub use openid::OpenIdServer;
