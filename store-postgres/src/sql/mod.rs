@@ -8,6 +8,7 @@ pub(crate) mod migrate;
 pub(crate) mod names;
 pub(crate) mod pooler;
 pub(crate) mod row;
+mod search_path;
 pub(crate) mod server;
 pub(crate) mod startup;
 pub(crate) mod statements;

@@ -31,27 +31,14 @@ const PGLOGICAL: &str = "SELECT EXISTS (
     WHERE tgrelid = '{records}'::regclass AND starts_with(tgname, 'queue_truncate_trigger')
 )";
 
-/// Asks if Yugabyte only pretends to use the level that the store's locks need. It prefers a
-/// function to this setting, but calling that would log an error on every other server.
-const SNAPSHOTS: &str = "BEGIN ISOLATION LEVEL READ COMMITTED;
-    SELECT current_setting('yb_effective_transaction_isolation_level', true) = 'repeatable read';
-    ROLLBACK";
-
 const BOTH_DIRECTIONS: &str = "the session tables are both published and subscribed to in logical \
     replication. If both sides accept writes, a write on one can undo a sign-out on the other: \
     connect all application servers to a single writable primary";
-
-const NOT_READ_COMMITTED: &str = "YugabyteDB runs READ COMMITTED as snapshot isolation, so the \
-    store's locks do not work, and concurrent sign-ins can exceed the session limit: set the \
-    YB-TServer flag `yb_enable_read_committed_isolation=true`";
 
 /// Logs the warnings that apply. The connection must not be in a transaction.
 pub(crate) async fn warn(connection: &mut PgConnection, names: &Names) {
     if holds(connection, names, SUBSCRIPTIONS).await || holds(connection, names, PGLOGICAL).await {
         tracing::warn!("{BOTH_DIRECTIONS}");
-    }
-    if holds(connection, names, SNAPSHOTS).await {
-        tracing::warn!("{NOT_READ_COMMITTED}");
     }
 }
 

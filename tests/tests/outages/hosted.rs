@@ -26,7 +26,7 @@ tests![
     subscriptions_get_a_warning_only_in_both_directions,
     pglogical_gets_a_warning_only_in_both_directions,
     a_catalog_that_is_hidden_or_locked_does_not_fail_the_start,
-    yugabyte_gets_a_warning_without_read_committed,
+    yugabyte_is_refused_without_read_committed,
     behind_a_full_session_pooler_calls_share_the_open_connections,
     an_idle_application_lets_postgres_sleep,
 ];
@@ -240,7 +240,7 @@ async fn a_catalog_that_is_hidden_or_locked_does_not_fail_the_start() {
     store.timeout(MIXED).connect().await.unwrap();
 }
 
-async fn yugabyte_gets_a_warning_without_read_committed() {
+async fn yugabyte_is_refused_without_read_committed() {
     let server = PostgresServer::start(&["fsync=off"]);
     let schema = Schema::on(server.url());
     // PostgreSQL accepts an unknown setting only if its name has a dot.
@@ -248,15 +248,18 @@ async fn yugabyte_gets_a_warning_without_read_committed() {
     let store = schema.builder_at(format!("postgres://postgres@127.0.0.1:{port}/postgres"));
     store.migrate().await.unwrap();
 
-    let remedy = "yb_enable_read_committed_isolation";
-    assert_eq!(warnings(remedy, store.clone().connect()).await, 0);
-
-    for (level, expected) in [("read committed", 0), ("repeatable read", 1)] {
+    let start_at = async |level: &str| {
         let setting = "yb.effective_transaction_isolation_level";
         let set = format!("ALTER DATABASE postgres SET {setting} = '{level}'");
         schema.run(&set).await;
-        assert_eq!(warnings(remedy, store.clone().connect()).await, expected);
-    }
+        store.clone().connect().await
+    };
+    start_at("read committed").await.unwrap();
+
+    let error = start_at("repeatable read").await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Config, "{error:?}");
+    let remedy = "yb_enable_read_committed_isolation";
+    assert!(error.in_words().contains(remedy), "{error:?}");
 }
 
 async fn behind_a_full_session_pooler_calls_share_the_open_connections() {
