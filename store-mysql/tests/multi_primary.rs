@@ -149,7 +149,7 @@ async fn galera() -> (MySqlServer, MySqlServer, MySqlStore) {
 async fn a_node_that_restarts_without_galera_is_refused_until_it_has_left_for_good() {
     let (mut node, _other, on_other) = galera().await;
     let builder = MySqlStore::builder(node.url()).timeout(TIME_LIMIT);
-    let store = builder.connect().await.unwrap();
+    let store = builder.clone().connect().await.unwrap();
     let (ended, kept) = (visitor(&store).await, visitor(&store).await);
     // A kill must not lose the sessions.
     run(&node, "FLUSH ENGINE LOGS").await;
@@ -162,6 +162,9 @@ async fn a_node_that_restarts_without_galera_is_refused_until_it_has_left_for_go
         let error = store.load(ended, Freshness::Source).await.unwrap_err();
         assert!(error.in_words().contains("Galera"), "{setting}: {error:?}");
         store.delete(kept, Remember::Id).await.unwrap_err();
+
+        let error = builder.clone().connect().await.unwrap_err();
+        assert!(error.in_words().contains("Galera"), "{setting}: {error:?}");
     }
 
     node.kill();

@@ -1,7 +1,6 @@
 //! The pool's driver for MySQL: connections, and their settings.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use session_core::store::login::Login;
@@ -12,7 +11,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _, MySqlConnection, R
 use crate::error::{NAME, is_login_refused, of_connecting};
 use crate::server::MySqlServer;
 use crate::sql::names::{Names, READ_ONLY};
-use crate::sql::topology::{Seen, Topology};
+use crate::sql::topology::Topology;
 
 #[derive(Clone, Debug)]
 pub(crate) struct MySqlDriver {
@@ -22,7 +21,6 @@ pub(crate) struct MySqlDriver {
     pub(crate) lock_wait: u64,
     /// The seconds after which it gives up on a silent client, and releases its locks.
     pub(crate) client_wait: u64,
-    pub(crate) seen: Arc<Seen>,
 }
 
 /// A connection, and the kind of server that it has reached: a balancer may lead to any node.
@@ -115,7 +113,7 @@ impl MySqlDriver {
         // This is part of the login: MariaDB may refuse an expired password only here.
         let role = role(&inner.fetch_all(AssertSqlSafe(self.settings())).await?)?;
 
-        let topology = Topology::set_up(&mut inner, role, &self.seen).await?;
+        let topology = Topology::set_up(&mut inner, role).await?;
         Ok((Connection { inner, topology }, role))
     }
 }

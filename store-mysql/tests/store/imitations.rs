@@ -1,16 +1,18 @@
 //! Other servers, imitated by a proxy that rewrites the statements sent to the test server.
 
+use std::collections::BTreeSet;
 use std::error::Error as _;
 
 use session_core::store::SessionStore as _;
+use store_mysql::sqlx::query_scalar;
 use store_mysql::{MySqlStore, MySqlStoreBuilder};
 use test_servers::MySqlServer;
 use test_support::log::{Level, Log};
 use test_support::relay::rewrite;
-use test_support::sessions::{fresh_id, new_record};
+use test_support::sessions::{fresh_id, fresh_subject, new_record, user};
 use test_support::time::TIME_LIMIT;
 
-use crate::support::{HOUR, open, try_open, visitor};
+use crate::support::{HOUR, open, run, try_open, visitor};
 
 /// Starts a proxy that replaces `old` by `new`, and returns a builder that connects through it.
 async fn rewriting(server: &MySqlServer, old: &'static str, new: &str) -> MySqlStoreBuilder {
@@ -62,6 +64,37 @@ async fn a_read_that_proxysql_refuses_is_not_taken_for_missing_tables() {
     let error = rewriting(&server, read, refusal).await.migrate().await;
     let why = error.unwrap_err().in_words();
     assert!(why.contains("ProxySQL"), "{why}");
+}
+
+/// ProxySQL keeps statistics for each digest: a statement without its literals, but with its
+/// `NULL`s. If rows differed in those, each mixture of them in a batch would be a new digest.
+#[tokio::test]
+async fn rows_with_and_without_a_subject_have_the_same_digest() {
+    let server = MySqlServer::start(&["general-log", "log-output=TABLE"]);
+    let store = open(&server).await;
+    let alice = fresh_subject();
+    visitor(&store, HOUR).await;
+    let id = user(&store, &alice).await;
+    assert_eq!(store.revoke(&alice, None).await.unwrap(), [id]);
+
+    let mut root = run(&server, "SET GLOBAL general_log = OFF").await;
+    let digests =
+        "SELECT REGEXP_REPLACE(CONVERT(argument USING ascii), 'x''[0-9a-f]*''|[0-9]+', '?')
+        FROM mysql.general_log";
+    let digests: Vec<String> = query_scalar(digests).fetch_all(&mut root).await.unwrap();
+    let rows: Vec<_> = digests
+        .iter()
+        .filter_map(|digest| digest.split_once("data) VALUES (")?.1.split_once(")\n"))
+        .flat_map(|(rows, _)| rows.split("), ("))
+        .collect();
+
+    // Two sessions, a tombstone and a fence.
+    assert_eq!(rows.len(), 4, "{digests:?}");
+    assert_eq!(BTreeSet::from_iter(&rows).len(), 1, "{rows:?}");
+
+    let empty = "SELECT COUNT(*) FROM session_records WHERE subject = ''";
+    let empty: i64 = query_scalar(empty).fetch_one(&mut root).await.unwrap();
+    assert_eq!(empty, 0);
 }
 
 /// The server quotes a statement from the place of a syntax error on. Some proxies always quote it.
