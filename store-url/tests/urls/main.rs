@@ -10,6 +10,7 @@
 #![cfg(test)]
 
 mod options;
+mod schemas;
 mod tls;
 mod waits;
 
@@ -71,6 +72,9 @@ async fn what_is_wrong_is_named_and_no_password_is_shown() {
             "/nowhere must contain either ca.pem",
         ),
         ("sqlite:", "no file"),
+        ("sqlite://", "no file"),
+        ("sqlite://?mode=rwc", "no file"),
+        ("sqlite::memory:?synchronous=off", "normal or full"),
         ("sqlite:/no/such/folder/a.db", "directory /no/such/folder"),
         ("redis://:hunt/er2@db", "%2F"),
         ("redis://:hunter2@a,b", "multiple hosts"),
