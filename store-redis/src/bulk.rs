@@ -203,9 +203,9 @@ impl Shared {
         let keys: Vec<_> = ids.iter().map(|id| self.keys.session(*id)).collect();
         let command = self.script(&DELETE, first.shard(), &keys);
 
-        let live = match self.run_script(command, self.client.deadline()).await {
+        let live = match self.run_ending(command, self.client.deadline()).await {
             Err(error) if is_reply(&error) => return Ok(ids.to_vec()),
-            reply => reply?.ids()?,
+            reply => reply?,
         };
         ended.extend(&live);
 

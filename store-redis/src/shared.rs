@@ -1,6 +1,7 @@
 //! The parts that clones of a store share.
 //!
-//! The other methods of `Shared` are in `bulk`, `commit`, `count`, `eviction` and `load`.
+//! The other methods of `Shared` are in `bulk`, `commit`, `count`, `eviction`, `load` and
+//! `rollback`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +18,7 @@ use crate::redis::protocol::command::{AGREE, Command, DELETE, Script};
 use crate::redis::protocol::keys::{Keys, META, slot_of, slot_of_shard};
 use crate::redis::protocol::reply::ScriptReply;
 use crate::redis::routing::client::Client;
+use crate::rollback::RecentEnds;
 use crate::scan::Listed;
 
 pub(crate) struct Shared {
@@ -33,6 +35,7 @@ pub(crate) struct Shared {
     pub(crate) turns: Turns<SessionId>,
     pub(crate) large_loads: LargeLoads,
     pub(crate) feed: Option<FeedListener>,
+    pub(crate) recent_ends: RecentEnds,
     /// The ids that the next pages of a scan will return.
     pub(crate) pending_scan: Mutex<Option<Listed>>,
 }
@@ -71,6 +74,20 @@ impl Shared {
         ScriptReply::read(self.client.run(command, deadline).await?, writes)
     }
 
+    /// Runs a script that ends sessions, and returns those that were live.
+    pub(crate) async fn run_ending(
+        &self,
+        command: Command,
+        deadline: Deadline,
+    ) -> Result<Vec<SessionId>, StoreError> {
+        let reply = self.run_script(command, deadline).await?;
+        let now = reply.now;
+        let ended = reply.ids()?;
+
+        self.recent_ends.remember(&ended, now);
+        Ok(ended)
+    }
+
     /// Ends a session, and returns whether it was live.
     pub(crate) async fn delete(
         &self,
@@ -85,8 +102,7 @@ impl Shared {
                 Remember::Secrets => "replaced",
             });
 
-        let reply = self.run_script(command, deadline).await?;
-        Ok(!reply.ids()?.is_empty())
+        Ok(!self.run_ending(command, deadline).await?.is_empty())
     }
 
     /// The shard of a subject.

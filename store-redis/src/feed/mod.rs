@@ -2,7 +2,6 @@
 
 pub(crate) mod message;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,14 +106,6 @@ impl Channel for Messages {
     async fn receive(&self, subscription: Subscription, publisher: &FeedPublisher) {
         subscription.listen(self, publisher).await;
         *self.slot_map.lock() = None;
-    }
-
-    /// Goes on checking the masters, or reads would stay with one that has been replaced.
-    async fn while_idle(&self) -> Infallible {
-        loop {
-            let _ = timeout(self.client.timeout, self.client.slot_map()).await;
-            sleep(CHECK_INTERVAL).await;
-        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The feed after its connection was lost, or closed for lack of readers.
+//! The feed after its connection was lost.
 
 use std::time::Duration;
 
@@ -54,32 +54,15 @@ async fn a_feed_whose_connection_hangs_reports_a_gap_and_resumes() {
 }
 
 #[tokio::test]
-async fn a_store_that_nobody_watches_stops_listening_until_somebody_does() {
-    let (server, store) = start().await;
-    let id = visitor(&store).await;
-    let is_listening = async || count(&server, "stats", "pubsub_channels:") > 0;
-    assert!(is_listening().await);
-
-    skip(Duration::from_secs(61)).await;
-    eventually("it stops listening", async || !is_listening().await).await;
-
-    let watch = store.abilities().watch.unwrap();
-    let mut feed = watch.watch();
-    watch.echo(1).await.unwrap();
-    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
-    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Echo(1)));
-
-    assert!(store.delete(id, Remember::Id).await.unwrap());
-    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Ended(id)));
-}
-
-#[tokio::test]
-async fn a_store_that_has_stopped_listening_still_notices_a_demoted_master() {
+async fn a_store_that_nobody_watches_goes_on_listening_and_notices_a_demoted_master() {
     let (server, store) = start().await;
     let id = visitor(&store).await;
     skip(Duration::from_secs(61)).await;
-    let has_stopped = async || count(&server, "stats", "pubsub_channels:") == 0;
-    eventually("it stops listening", has_stopped).await;
+    store.echo(1).await.unwrap();
+    assert_eq!(
+        count(&server, "commandstats", "cmdstat_subscribe:calls="),
+        1
+    );
 
     let successor = RedisServer::start(&[]);
     let port = successor.port().to_string();

@@ -5,6 +5,7 @@
 //! | [`scenarios`] | every store in each outage scenario of the published suite: `docs/reference/outages-reference.md` |
 //! | [`switchovers`] | planned failovers under load, by the vendors' procedures |
 //! | [`operations`] | each operation of Redis and PostgreSQL, in outages beyond those scenarios |
+//! | [`rollbacks`] | sign-outs that Redis loses in a crash or a failover |
 //! | [`late_changes`] | changes that arrive after their caller has given up |
 //! | [`bursts`] | many changes of one session at once, far from the store |
 //! | [`workers`] | workers of actix-web that are blocked, or have ended |
@@ -37,6 +38,7 @@ mod logins;
 mod operations;
 mod quiet;
 mod reasons;
+mod rollbacks;
 mod scenarios;
 mod sharded;
 mod switchovers;
@@ -70,6 +72,7 @@ fn main() -> ExitCode {
         sharded::trials(),
         scenarios::trials(),
         late_changes::trials(),
+        rollbacks::trials(),
         bursts::trials(),
         hosted::trials(),
         quiet::trials(),

@@ -3,8 +3,6 @@
 //! A database pays for each listener, and most applications have neither a cache nor a stream. So
 //! the task disconnects after a minute without readers, and connects again for the next one.
 
-use std::convert::Infallible;
-use std::future::pending;
 use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -47,11 +45,6 @@ pub trait Channel: Send + Sync + 'static {
         subscription: Self::Subscription,
         publisher: &FeedPublisher,
     ) -> impl Future<Output = ()> + Send;
-
-    /// Runs instead of [`receive`](Self::receive) while nobody reads the feed.
-    fn while_idle(&self) -> impl Future<Output = Infallible> + Send {
-        pending()
-    }
 
     /// Logs the first of a series of failed attempts to connect.
     fn log_failure(&self, error: &StoreError) {
@@ -155,10 +148,7 @@ impl<C: Channel> Shared<C> {
                 () = self.listen(first.take()) => {}
                 () = self.becomes_idle() => self.set_connected(false),
             }
-            tokio::select! {
-                _ = self.channel.while_idle() => {}
-                () = self.leaves(State::Idle) => {}
-            }
+            self.leaves(State::Idle).await;
         }
     }
 
@@ -242,6 +232,8 @@ impl<C: Channel> Shared<C> {
 
 #[cfg(test)]
 mod tests {
+    use std::future::pending;
+
     use futures_util::FutureExt as _;
 
     use super::*;

@@ -17,7 +17,7 @@ tests![
     a_server_that_is_busy_with_a_script,
     scripts_are_loaded_again_after_a_flush,
     a_server_that_comes_back_empty_has_lost_all_sessions_and_takes_new_ones,
-    a_server_that_comes_back_with_an_old_copy_has_sessions_that_had_ended,
+    a_server_that_comes_back_with_an_old_copy_loses_writes_but_no_end,
 ];
 
 fn done(fixture: &Fixture, words: &[&str]) {
@@ -127,8 +127,8 @@ async fn a_server_that_comes_back_empty_has_lost_all_sessions_and_takes_new_ones
     assert_eq!(revived, 0);
 }
 
-/// A copy of the data brings back what ended since: the ledger counts it.
-async fn a_server_that_comes_back_with_an_old_copy_has_sessions_that_had_ended() {
+/// The copy has the sessions that ended since, and the store ends them again.
+async fn a_server_that_comes_back_with_an_old_copy_loses_writes_but_no_end() {
     let machine = Machine::start(Kind::Redis, Durability::Lossy);
     let mut fixture = Fixture::with(machine, GENEROUS).await;
     let mut users = fixture.users().await;
@@ -137,8 +137,12 @@ async fn a_server_that_comes_back_with_an_old_copy_has_sessions_that_had_ended()
     refused(&outcomes, &[], ErrorKind::Unavailable);
     fixture.machine.kill();
     fixture.machine.restart();
+    fixture.recovers().await;
+
+    assert!(!fixture.store.look(users.leaver.id()).await.unwrap());
+    assert_eq!(fixture.store.list(&users.revoked, None).await.unwrap(), []);
     let (lost, revived) = fixture.lost().await;
-    // The writes and the count since; the one that was ended and the two that were revoked.
+    // The writes and the count since.
     assert!(lost >= 3, "{lost}");
-    assert_eq!(revived, 3);
+    assert_eq!(revived, 0);
 }
