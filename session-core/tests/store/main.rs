@@ -10,7 +10,7 @@ mod database;
 mod identifiers;
 mod logins;
 mod optimistic;
-mod overload;
+mod pool;
 mod record;
 mod sharding_row;
 mod spellings;

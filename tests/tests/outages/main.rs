@@ -6,6 +6,7 @@
 //! | [`switchovers`] | planned failovers under load, by the vendors' procedures |
 //! | [`operations`] | each operation of Redis and PostgreSQL, in outages beyond those scenarios |
 //! | [`rollbacks`] | sign-outs that Redis loses in a crash or a failover |
+//! | [`dropped`] | a busy site whose network drops every connection, or pauses |
 //! | [`late_changes`] | changes that arrive after their caller has given up |
 //! | [`bursts`] | many changes of one session at once, far from the store |
 //! | [`workers`] | workers of actix-web that are blocked, or have ended |
@@ -31,6 +32,7 @@ macro_rules! tests {
 
 mod bursts;
 mod context;
+mod dropped;
 mod environments;
 mod hosted;
 mod late_changes;
@@ -73,6 +75,7 @@ fn main() -> ExitCode {
         scenarios::trials(),
         late_changes::trials(),
         rollbacks::trials(),
+        dropped::trials(),
         bursts::trials(),
         hosted::trials(),
         quiet::trials(),

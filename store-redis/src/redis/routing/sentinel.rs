@@ -88,7 +88,10 @@ impl Sentinel {
         let asking = async {
             let (connection, before) = match &last {
                 Some((open, report)) if open.is_open() => (Arc::clone(open), Some(report)),
-                _ => (Arc::new(connector.open(&self.address).await?), None),
+                _ => {
+                    let new = connector.open(&self.address).await?;
+                    (Arc::new(new.watched(connector)), None)
+                }
             };
             let report = self.query(&connection, name, before).await?;
             Ok(State::Answered(connection, report))

@@ -2,79 +2,22 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use parking_lot::Mutex;
 use session_core::store::batch::{BatchFailure, BatchSender, Batcher, Batching};
-use session_core::store::pool::{ConnectError, Driver, Lease, Pool, Purpose, Release, Role};
+use session_core::store::pool::{Driver as _, Lease, Pool, Purpose, Role};
 use session_core::store::wait::Deadline;
 use session_core::store::{Applied, SessionId, StoreError};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 
-const SECOND: Duration = Duration::from_secs(1);
-const TIMEOUT: Duration = Duration::from_secs(5);
-const CONNECTIONS: usize = 10;
+use super::server::{self, CAPACITY, Server};
+use super::{CONNECTIONS, SECOND, TIMEOUT, now};
 
-/// The operations that the server does in a second.
-const CAPACITY: u32 = 100;
-/// The cost of a login, in operations.
-const LOGIN: u32 = 3;
-
-#[expect(clippy::disallowed_methods, reason = "tokio's clock is paused")]
-fn now() -> Instant {
-    Instant::now()
-}
-
-/// A server that does one thing after the other, whether or not anybody still waits for it.
-#[derive(Clone)]
-struct Server {
-    busy_until: Arc<Mutex<Instant>>,
-    logins: Arc<AtomicUsize>,
-}
-
-impl Server {
-    async fn work(&self, operations: u32) {
-        sleep_until(self.occupy(operations * SECOND / CAPACITY)).await;
-    }
-
-    fn occupy(&self, time: Duration) -> Instant {
-        let mut busy_until = self.busy_until.lock();
-        *busy_until = now().max(*busy_until) + time;
-        *busy_until
-    }
-}
-
-impl Driver for Server {
-    type Connection = Self;
-
-    const NAME: &'static str = "test";
-    const SURVIVES_CANCELLATION: bool = true;
-
-    async fn connect(&self) -> Result<(Self, Role), ConnectError> {
-        self.logins.fetch_add(1, Ordering::SeqCst);
-        self.work(LOGIN).await;
-        Ok((self.clone(), Role::Primary))
-    }
-
-    async fn role(connection: &mut Self) -> Option<Role> {
-        connection.work(0).await;
-        Some(Role::Primary)
-    }
-
-    async fn is_running(&self, _: &mut Self, _: Duration) -> Option<bool> {
-        self.work(0).await;
-        Some(false)
-    }
-}
-
-async fn execute(mut lease: Lease<Server>, operations: usize) {
-    lease.release = Release::AwaitReply;
-    let server = lease.connection().unwrap();
-    server.work(operations.try_into().unwrap()).await;
-    lease.release = Release::Keep;
+async fn execute(lease: Lease<Server>, operations: usize) {
+    let executed = server::execute(lease, Purpose::Read, operations).await;
+    executed.unwrap();
 }
 
 struct Batches {
@@ -144,10 +87,7 @@ impl Store {
     /// A store whose batches are `scale` times as large, and take the same time.
     fn scaled(scale: u32) -> Self {
         let scale = usize::try_from(scale).unwrap();
-        let server = Server {
-            busy_until: Arc::new(Mutex::new(now())),
-            logins: Arc::default(),
-        };
+        let server = Server::new();
         let limits = Batching {
             batch_operations: 8 * scale,
             ..Batching::default()
@@ -163,7 +103,7 @@ impl Store {
     }
 
     fn logins(&self) -> usize {
-        self.pool.driver().logins.load(Ordering::SeqCst)
+        self.pool.driver().state().logins
     }
 
     /// Returns whether a caller that leaves after `patience` is served.
@@ -341,7 +281,7 @@ async fn an_abandoned_login_that_hangs_soon_frees_its_slot() {
     server.occupy(60 * SECOND);
     assert!(timeout(SECOND, pool.acquire(Purpose::Read)).await.is_err());
 
-    *server.busy_until.lock() = now();
+    server.state().busy_until = now();
     assert!(timeout(SECOND, pool.acquire(Purpose::Read)).await.is_ok());
 }
 
@@ -380,14 +320,4 @@ async fn a_slow_load_that_was_not_hedged_lets_later_checks_be_slow_too() {
     store.pool.driver().occupy(SECOND);
     assert!(store.clone().serves(Call::Single, TIMEOUT).await);
     assert_eq!(store.logins(), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn extra_batches_leave_a_fifth_of_the_slots_free() {
-    let pool = Store::new().pool;
-    let mut leases = Vec::new();
-    while pool.has_free_slot() {
-        leases.push(pool.acquire_for_batch(Purpose::Read).await.unwrap());
-    }
-    assert_eq!(leases.len(), CONNECTIONS * 4 / 5);
 }
