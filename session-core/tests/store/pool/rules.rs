@@ -224,7 +224,8 @@ async fn a_connection_that_is_never_idle_notices_a_demotion_within_half_a_second
 #[tokio::test(start_paused = true)]
 async fn abandoned_commits_keep_their_slots_for_as_long_as_the_server_runs_them() {
     let (pool, server) = pool_of(CONNECTIONS);
-    server.state().commits_hang_until = now() + 60 * SECOND;
+    // They end between two probes, so that their replies come first.
+    server.state().commits_hang_until = now() + 60 * SECOND + SECOND / 4;
 
     let writes = take_all(&pool, Purpose::Change).await.into_iter();
     let writes = writes.map(|lease| execute(lease, Purpose::Change, 1));
