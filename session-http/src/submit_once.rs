@@ -14,16 +14,18 @@
 #[doc(alias = "double click", alias = "double submit")]
 pub const SUBMIT_ONCE: &str = "{
     let last;
-    addEventListener('input', () => last = null);
     addEventListener('pagehide', () => last = null);
     addEventListener('submit', event => {
         if (event.defaultPrevented) return;
 
-        const isRepeat = last && !last.defaultPrevented
-            && event.target === last.target
-            && event.submitter === last.submitter
-            && event.timeStamp - last.timeStamp < 20000;
+        const form = event.target;
+        const data = form.getAttribute('action') + new URLSearchParams(new FormData(form));
+        const isRepeat = last && !last.event.defaultPrevented
+            && form === last.event.target
+            && event.submitter === last.event.submitter
+            && data === last.data
+            && event.timeStamp - last.event.timeStamp < 20000;
         if (isRepeat) event.preventDefault();
-        else last = event;
+        else last = {event, data};
     });
 }";

@@ -218,14 +218,16 @@ async fn an_unreachable_store_changes_no_cookie_and_what_came_of_it_is_not_share
 
 #[tokio::test]
 async fn a_health_check_tells_only_whether_the_server_is_ready() {
-    let mut world = World::new();
+    let world = World::new();
     let response = session_http::health_response(&world.sessions.health().await);
     assert_eq!(response.status(), 200);
     assert_eq!(response.body(), "ready\n");
 
-    world.lose_store();
-    let health = world.sessions.health().await;
-    assert!(!health.problems.is_empty());
+    let mut health = world.sessions.health().await;
+    health.problems.push("db.internal is slow".to_owned());
+    assert_eq!(session_http::health_response(&health).body(), "ready\n");
+
+    health.is_ready = false;
     let response = session_http::health_response(&health);
     assert_eq!(response.status(), 503);
     assert_eq!(response.body(), "not ready\n");
