@@ -66,6 +66,8 @@ impl Chromium {
             .window_size(1280, 900)
             .viewport(None)
             .user_data_dir(&profile)
+            // Downloads go there, too.
+            .env("HOME", profile.to_string_lossy())
             .launch_timeout(TIMEOUT)
             .request_timeout(TIMEOUT);
         if let Some(path) = std::env::var_os(PATH) {
