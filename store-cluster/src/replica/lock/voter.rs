@@ -166,8 +166,15 @@ impl Replica {
             return;
         }
 
+        // A plain write needs the vote only for an instant. For a younger request, the recall just
+        // finds out whether the holder lives, and must not disturb one that is distant.
+        let patience = if vote.writes.is_empty() {
+            self.options.lock_wait() / 2
+        } else {
+            self.options.timeout / 2
+        };
         let is_outranked = oldest.is_some_and(|oldest| oldest < (request, to));
-        let is_overdue = now.uptime.saturating_sub(grant.at) >= self.options.timeout / 2;
+        let is_overdue = now.uptime.saturating_sub(grant.at) >= patience;
         if is_outranked || is_overdue {
             grant.recalled_at = Some(now.uptime);
             let lock = LockId { shard, request };

@@ -96,8 +96,8 @@ fn tick(at: &mut Replica, halves: u32) {
 
 /// Lets a voter recall its vote, and overrule the silent holder.
 fn overrule(at: &mut Replica) {
-    tick(at, 1);
-    tick(at, 3);
+    tick(at, 4);
+    tick(at, 6);
 }
 
 #[test]
@@ -151,6 +151,21 @@ fn a_plain_write_waits_for_the_holder_and_wins_although_its_clock_is_behind() {
 
     assert!(has_won(conditional) && has_won(plain));
     assert_eq!([value(&x, id), value(&y, id)], [Some("2"); 2]);
+}
+
+#[test]
+fn a_holder_that_hangs_delays_a_plain_write_by_one_and_a_half_timeouts() {
+    let ([mut x, mut y], id) = cluster();
+    let _hanging = guarded(&mut x, NOW, id, "1");
+    pass(&mut x, &mut y);
+
+    let plain = queue(&mut y, NOW, id, set("2"));
+    tick(&mut y, 1);
+    tick(&mut y, 2);
+    assert_eq!(value(&y, id), None);
+    tick(&mut y, 3);
+    assert!(has_won(plain));
+    assert_eq!(y.locks.counts.overruled, 1);
 }
 
 #[test]
