@@ -11,8 +11,8 @@ use crate::replica::{Effects, Intent, LookedUp, Pending, Replica};
 
 /// The number of seeds in the release tier.
 const SEEDS: u64 = 72;
-/// The milliseconds for which a caller waits: three times the timeout.
-const PATIENCE: u64 = 1_500;
+/// The milliseconds for which a caller waits: five times the timeout.
+const PATIENCE: u64 = 2_500;
 /// The milliseconds of faults. After longer partitions, both nodes of a pair serve single uses.
 const LASTS: u64 = 18_000;
 
@@ -133,7 +133,7 @@ impl World {
         for peer in (0..self.nodes.len()).filter(|peer| *peer != node) {
             self.network.get(node, peer).stuck = true;
         }
-        let lasts = self.rng.u64(500..2_000);
+        let lasts = self.rng.u64(500..PATIENCE);
         self.at(lasts, Event::Heal);
     }
 
@@ -163,6 +163,7 @@ impl World {
         }
 
         drop(callers);
+        self.repeats_until = 0;
         self.come_to_rest(REST_TIMEOUT);
         counter.check(self.read(0, id).as_ref().and_then(number_in))?;
         self.check_locks_are_free(id)?;

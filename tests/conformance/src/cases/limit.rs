@@ -31,7 +31,7 @@ pub(super) fn cases() -> Vec<Case> {
         /// 53 tasks sign in at once, under a limit of three with `EndOldest`.
         clause_11_n_plus_fifty_concurrent_sign_ins_leave_exactly_n: OneNode + OneLimit,
         /// 53 tasks sign in at once, under a limit of three with `Refuse`.
-        clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n: OneNode + OneLimit,
+        clause_11_n_plus_fifty_concurrent_sign_ins_admit_exactly_n: OneLimit,
         /// Two tasks list a subject while twelve sign in under a limit of three.
         clause_11_no_list_ever_shows_more_than_the_limit: OneNode + OneLimit,
         /// Signs in three times under a limit of one, beside another subject in the same shard.

@@ -30,11 +30,11 @@ pub(super) fn cases() -> Vec<Case> {
         /// Applies changes that require a revision, with a stale copy.
         clause_05_a_guard_is_judged_on_a_fresh_copy,
         /// 24 tasks apply changes that require the same revision, at once.
-        clause_05_of_concurrent_guarded_changes_exactly_one_is_applied: OneNode,
+        clause_05_of_concurrent_guarded_changes_exactly_one_is_applied,
         /// Twelve tasks require the same revision, while four set entries unconditionally.
-        clause_05_of_guarded_changes_among_others_at_most_one_is_applied: OneNode,
+        clause_05_of_guarded_changes_among_others_at_most_one_is_applied,
         /// Ten tasks each increment a counter ten times, and retry after a conflict.
-        clause_05_a_hundred_guarded_increments_make_a_hundred: OneNode,
+        clause_05_a_hundred_guarded_increments_make_a_hundred,
     ]
 }
 

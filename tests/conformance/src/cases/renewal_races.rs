@@ -12,9 +12,9 @@ pub(super) fn cases() -> Vec<Case> {
         /// 16 tasks renew one secret automatically, at once.
         clause_09_of_concurrent_soft_renewals_exactly_one_mints: OneNode,
         /// 16 tasks renew one secret at once, and require the same revision.
-        clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds: OneNode,
+        clause_09_of_concurrent_guarded_renewals_exactly_one_succeeds,
         /// 16 tasks renew one secret explicitly, at once.
-        clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds: OneNode,
+        clause_09_of_concurrent_explicit_renewals_exactly_one_succeeds,
         /// 16 tasks present a new secret at once.
         clause_09_a_concurrent_presentation_promotes_once: OneNode,
         /// One task renews a session while eleven set an entry each.

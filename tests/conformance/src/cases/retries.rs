@@ -21,7 +21,7 @@ pub(super) fn cases() -> Vec<Case> {
         /// Retries a sign-in under a limit that another session has reached.
         clause_11_a_later_try_that_is_refused_ends_nothing: OneLimit,
         /// Signs in with twelve attempts of one ticket at once.
-        clause_11_of_concurrent_tries_the_last_one_is_left: OneNode + OneLimit,
+        clause_11_of_concurrent_tries_the_last_one_is_left: OneLimit,
     ]
 }
 

@@ -19,7 +19,7 @@ impl Suite {
             }
             Need::RunningClock if self.clock.is_some() => Some(gaps::RUNNING_CLOCK.reason),
             Need::OneNode if self.is_across_nodes => {
-                Some("it tests concurrent calls, which are only linearizable through a single node")
+                Some("it tests unconditional calls, which are only linearizable through one node")
             }
             Need::Neighbour if self.neighbour.is_none() => Some(gaps::NEIGHBOUR.reason),
             Need::Workers if !self.has_workers => Some(gaps::WORKERS.reason),
