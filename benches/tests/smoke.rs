@@ -71,6 +71,6 @@ async fn every_metric_of_a_cluster_is_measured() {
     let all = Filter::new(CLUSTER);
     let rows = measure_clusters(&contenders, program, &all, ClusterLength::SMOKE, 7).await;
     let of = |name: &str| rows.iter().filter(|row| row.subject() == name).count();
-    assert_eq!(of("store-cluster"), 17, "{rows:#?}");
+    assert_eq!(of("store-cluster"), 25, "{rows:#?}");
     assert_eq!(of("raw TLS"), 4, "{rows:#?}");
 }

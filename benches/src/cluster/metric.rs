@@ -17,6 +17,15 @@ pub(crate) enum Metric {
     WritesOne,
     LatencyOne,
     LatencyDefault,
+    /// The median time of `insert` and `update`, for this number of nodes, which are so many
+    /// milliseconds apart.
+    CallLatency(usize, u64),
+    /// Their processor time on all of this number of nodes.
+    CallCost(usize),
+    /// The time for this number of them at once.
+    BurstTime(usize),
+    /// The number of those that fail.
+    BurstFailures(usize),
     /// The time until a new node has this number of sessions.
     Bootstrap(usize),
     Tombstone,
@@ -45,6 +54,22 @@ impl Metric {
                 let words =
                     format!("a new node has {sessions} sessions, from the start of its process");
                 return (words, "s");
+            }
+            Self::CallLatency(nodes, distance) => {
+                let words = format!("`insert` / `update` on {nodes} nodes, {distance} ms apart");
+                return (words, "ms");
+            }
+            Self::CallCost(nodes) => {
+                let words = format!("`insert` / `update`: processor time of all {nodes} nodes");
+                return (words, "µs");
+            }
+            Self::BurstTime(calls) => {
+                let words = format!("`insert` / `update`: {calls} at once on 3 nodes");
+                return (words, "s");
+            }
+            Self::BurstFailures(calls) => {
+                let words = format!("`insert` / `update`: failures among the {calls}");
+                return (words, "calls");
             }
             Self::WritesLocal => (
                 "writes of one of 3 nodes, 64 in flight, acknowledged by none",

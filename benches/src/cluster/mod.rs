@@ -8,6 +8,7 @@ mod node;
 mod ours;
 mod process;
 mod speed;
+mod updates;
 
 use std::path::Path;
 
@@ -150,6 +151,7 @@ pub async fn measure_clusters(
         "propagation",
         "writes",
         "latency",
+        "updates",
         "bootstrap",
         "tombstones",
         "failure",
@@ -168,6 +170,7 @@ pub async fn measure_clusters(
                 speed::latency(&run, Metric::LatencyDefault).await,
             ]
             .concat(),
+            "updates" => updates::updates(&run).await,
             "bootstrap" => faults::bootstrap(&run).await,
             "tombstones" => faults::tombstones(&run).await,
             _ => faults::failure(&run).await,

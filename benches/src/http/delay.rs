@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::stopwatch::Stopwatch;
 
 /// Returns a URL by which each round trip to a local server takes `delay` longer.
-pub(super) fn delayed(url: &str, delay: Duration) -> String {
+pub(crate) fn delayed(url: &str, delay: Duration) -> String {
     let server = url
         .split(['/', '@'])
         .find(|part| part.starts_with("127."))

@@ -36,6 +36,7 @@ pub use self::app::ignore;
 pub(crate) use self::app::stored_by;
 use self::browser::Shape;
 pub(crate) use self::chart::chart;
+pub(crate) use self::delay::delayed;
 use self::distance::Routing;
 pub use self::network::try_out;
 pub(crate) use self::table::tables;
