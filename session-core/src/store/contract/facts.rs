@@ -38,7 +38,7 @@ pub struct StoreFacts {
     #[doc(alias("staleness", "cache"))]
     pub copies: Option<Duration>,
     /// The timeout of every call. A call that is retried because its outcome is
-    /// unknown has this time for all attempts.
+    /// unknown has this time for all attempts. A cluster's wait for a lock comes on top.
     #[doc(alias = "timeout")]
     pub time_limit: Duration,
     /// `true` while the store, or one behind it, is still being opened. The other properties may
