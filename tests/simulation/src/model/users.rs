@@ -1,5 +1,5 @@
 //! Bans, passwords and factors. A ban or a new password ends no session by itself: a server with
-//! the `Users` hook ends it when a request asks who is signed in.
+//! the `Users` hook ends it when a request uses it.
 
 use std::time::Duration;
 
