@@ -92,6 +92,18 @@ async fn a_form_over_plain_http_from_another_machine_is_refused_with_the_flag_to
 }
 
 #[tokio::test]
+async fn servers_on_different_addresses_share_their_sessions() {
+    let place = tempfile::tempdir().unwrap();
+    let [one, other] = ["127.0.0.1:0", "127.0.0.2:0"].map(|address| {
+        Server::start_in(place.path(), &["--listen", address, "--insecure-cookies"])
+    });
+
+    let elsewhere = other.client();
+    elsewhere.plant(&one.signed_in("alice").await.cookie().unwrap());
+    assert_eq!(elsewhere.subject().await.as_deref(), Some("alice"));
+}
+
+#[tokio::test]
 async fn safari_is_told_which_flag_lets_it_keep_the_cookie() {
     const SAFARI: &str = "Mozilla/5.0 (Macintosh) AppleWebKit/605.1 Version/18.5 Safari/605.1";
     const CHROME: &str = "Mozilla/5.0 (X11) AppleWebKit/537.36 Chrome/140.0 Safari/537.36";
