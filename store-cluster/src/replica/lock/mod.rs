@@ -97,6 +97,8 @@ impl Intent {
     pub(crate) fn of_change(id: SessionId, change: &Change) -> Self {
         // An explicit renewal is conditional on the secret that it replaces.
         let is_explicit_renewal = change.renewal().is_some_and(|renewal| !renewal.soft);
+
+        // A touch for a single use asks whether this node can get the lock, so that comes first.
         let kind = if change.is_single_use() {
             WriteKind::SingleUse
         } else if change.is_pure_touch() {

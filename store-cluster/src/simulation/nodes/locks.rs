@@ -338,3 +338,39 @@ fn a_node_that_hangs_with_the_lock_fails_no_write_of_the_others() {
     assert!(world.now() - began > 1_000, "nobody held the lock");
     assert_eq!(world.increment(1, &token).unwrap(), 2);
 }
+
+#[test]
+#[ignore = "it is in a higher tier: cargo xtask test"]
+fn a_renewal_whose_confirmation_is_lost_signs_nobody_out() {
+    let mut world = World::new(0, false);
+    world.start_cluster(2).unwrap();
+    let token = world.new_visitor(0);
+    world.increment(0, &token).unwrap();
+
+    let response = Arc::new(Mutex::new(None));
+    world.spawn(0, |sessions| {
+        let session = open(&sessions, &token);
+        let response = Arc::clone(&response);
+        async move {
+            let renewed = session.renew().await;
+            let commit = session.commit(HandlerOutcome::Failed).await;
+            if let CookieAction::Set { token, .. } = commit.cookie {
+                *response.lock() = Some((renewed.is_ok(), sessions.encode(&token)));
+            }
+        }
+    });
+
+    // The request, the vote, the write. Then the link is reset before the release arrives.
+    world.pass(3 * LATENCY);
+    let [here, there] = [0, 1].map(|machine| world.machines[machine].addr);
+    world
+        .network
+        .lock()
+        .break_path(here, there, Outage::Filters);
+    world.network.lock().outages.clear();
+    world.wait(10);
+
+    let (is_confirmed, cookie) = response.lock().take().expect("a new cookie");
+    assert!(!is_confirmed);
+    assert_eq!(world.increment(1, &cookie).unwrap(), 2);
+}
