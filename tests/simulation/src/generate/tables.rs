@@ -22,6 +22,7 @@ pub(super) const KINDS: &[Kind] = &[
     (2, |g| Move::TwoUpdates(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoTakes(g.browser(), g.rng.u8(..))),
     (2, |g| Move::TwoItemTakes(g.browser(), g.rng.u8(..))),
+    (2, |g| Move::TakeAndLeave(g.browser())),
     (2, |g| Move::TwoRefreshes(g.browser(), g.rng.u8(..))),
     (2, |g| Move::RefreshEntry(g.device())),
     (3, |g| Move::Renew(g.device())),

@@ -42,6 +42,8 @@ pub(crate) enum Move {
     TwoTakes(Device, u8),
     /// The same for one item of a list.
     TwoItemTakes(Device, u8),
+    /// The browser disconnects after its handler has taken an entry.
+    TakeAndLeave(Device),
     /// Two tabs refresh a provider's token at once.
     TwoRefreshes(Device, u8),
     /// One request does so.
@@ -260,6 +262,7 @@ impl Move {
                     | Self::TwoUpdates(..)
                     | Self::TwoTakes(..)
                     | Self::TwoItemTakes(..)
+                    | Self::TakeAndLeave(_)
                     | Self::TwoRefreshes(..)
                     | Self::SignInRace(..)
                     | Self::EnterCode(_, Code::Wrong(2..))

@@ -215,6 +215,7 @@ impl<'a> Player<'a> {
             Move::CrossWrites(browser, updates) => self.cross_writes(browser, updates).await,
             Move::TwoUpdates(browser, seed) => self.two_updates(browser, seed).await,
 
+            Move::TakeAndLeave(browser) => self.take_and_leave(browser).await,
             Move::TwoTakes(browser, seed) => self.two_takes(browser, seed, take::Part::Entry).await,
             Move::TwoItemTakes(browser, seed) => {
                 self.two_takes(browser, seed, take::Part::Item).await

@@ -1,6 +1,9 @@
 //! Moves that take a value which must work once.
 
+use futures_util::future::{Either, select};
 use session_core::{SessionError, SessionHandle};
+use tokio::sync::oneshot;
+use tokio::task::yield_now;
 
 use super::Player;
 use super::request::{NOTE, Route};
@@ -70,6 +73,45 @@ impl Player<'_> {
         // The removal is stored at once, whatever becomes of its request.
         self.model.write(s, None, taken.is_some().into());
         Ok(())
+    }
+
+    pub(super) async fn take_and_leave(&mut self, browser: Device) -> Checked {
+        let name = self.new_note("cart ");
+        narrate!(self, "{browser} orders {name:?}, and disconnects meanwhile");
+
+        // The model learns nothing from a request without a response. So two requests come first,
+        // which leave it no renewal to make, and no new cookie to present.
+        for _ in 0..2 {
+            let key = name.clone();
+            let fill = async move |session: SessionHandle, _| session.insert(&*key, &true).await;
+            let filled = self.request(browser, Route::Post, fill).await?;
+            if self.expect_page("a write", &filled)? != Truth::Yes || self.trouble.is_some() {
+                return Ok(());
+            }
+        }
+
+        let (leave, left) = oneshot::channel();
+        let (order, ordered) = oneshot::channel();
+        let check_out = async move |session: SessionHandle, _| {
+            if session.take::<bool>(&*name).await?.is_some() {
+                leave.send(()).unwrap();
+                yield_now().await;
+                order.send(()).unwrap();
+            }
+            Ok::<_, SessionError>(())
+        };
+
+        let exchange = match select(left, self.send(browser, Route::Post, check_out)).await {
+            Either::Left((Ok(()), request)) => {
+                drop(request);
+                ensure!(ordered.await.is_ok(), "a cart is gone without an order");
+                return Ok(());
+            }
+            Either::Left((Err(_), request)) => request.await,
+            Either::Right((exchange, _)) => exchange,
+        };
+        let reply = self.receive(exchange)?;
+        self.expect_page("a take", &reply).map(drop)
     }
 
     pub(super) async fn two_takes(&mut self, browser: Device, seed: u8, part: Part) -> Checked {
