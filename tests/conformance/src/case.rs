@@ -45,7 +45,7 @@ pub(crate) enum Need {
     Load,
     /// A switch that makes the server refuse requests, and no other case that would meet that.
     Refusals,
-    /// All calls go through one node, because the case expects unconditional calls to be serialised.
+    /// All calls go through one node, because the case expects unconditional calls in one order.
     OneNode,
     /// Another handle to the same sessions.
     SecondHandle,
