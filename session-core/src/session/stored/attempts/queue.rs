@@ -37,7 +37,8 @@ pub(super) struct Writer {
 }
 
 impl BucketQueues {
-    /// Adds a waiter, and returns the bucket's writer if it had none. A full queue drops the waiter.
+    /// Adds a waiter, and returns the bucket's writer if it had none. A full queue drops the
+    /// waiter.
     pub(super) fn push(&self, subject: &Subject, waiter: Waiter) -> Option<Writer> {
         match self.0.lock().entry(subject.clone()) {
             Entry::Occupied(queue) if queue.get().len() >= MAX_WAITING => None,
