@@ -19,6 +19,7 @@
 mod adoption;
 mod binding;
 mod credentials;
+pub(crate) mod guesses;
 mod lists;
 mod mail;
 mod sessions;
@@ -32,6 +33,7 @@ use std::time::Duration;
 use self::adoption::Unmoved;
 pub(crate) use self::binding::BoundCookie;
 pub(crate) use self::credentials::{Credential, CredentialNo, Form};
+use self::guesses::Guesses;
 pub(crate) use self::lists::Seen;
 pub(crate) use self::mail::Link;
 pub(crate) use self::sessions::{Kind, Session, SessionNo};
@@ -72,6 +74,7 @@ pub(crate) struct Model<'a> {
     pub(crate) sessions: Vec<Session>,
     pub(crate) credentials: Vec<Credential>,
     pub(crate) links: Vec<Link>,
+    pub(crate) guesses: Guesses,
     revocations: Vec<Revocation>,
     /// The ends of generations: each revoked all credentials that its session had.
     generations: Vec<(SessionNo, End)>,
@@ -116,6 +119,7 @@ impl<'a> Model<'a> {
             sessions: Vec::new(),
             credentials: Vec::new(),
             links: Vec::new(),
+            guesses: Guesses::default(),
             revocations: Vec::new(),
             generations: Vec::new(),
             held_since: None,

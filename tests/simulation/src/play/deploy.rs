@@ -114,6 +114,13 @@ impl Player<'_> {
             self.rollout.steps.pop_front();
             self.rollout.since = self.model.now.latest;
         }
+
+        if may_lose_counts(from, to) {
+            self.model.guesses.in_doubt_until = match self.rollout.updated {
+                0 => self.model.now.latest + HOUR,
+                _ => Duration::MAX,
+            };
+        }
         probe(&self.servers[machine]).await
     }
 
@@ -181,6 +188,13 @@ pub(super) async fn probe(server: &Server) -> Checked {
     let health = server.sessions.health().await;
     ensure!(health.is_ready, "a good server is not ready", health);
     Ok(())
+}
+
+/// Whether a deployment removes a key or a store, or lets two servers create in different stores.
+fn may_lose_counts(from: Settings, to: Settings) -> bool {
+    let (from, to) = (from.storage, to.storage);
+    let removes_key = from.keys.is_changing() && !to.keys.is_changing();
+    removes_key || (from.stores != to.stores && to.stores != Stores::Draining)
 }
 
 fn change(from: Settings, to: Settings) -> String {

@@ -7,6 +7,7 @@ use session_core::{SessionError, SessionHandle, SignIn, Verified};
 
 use super::Player;
 use super::request::{Outcome, Route};
+use crate::model::guesses::Count;
 use crate::model::{Attempt, Checked, End, SessionNo, Truth, ensure};
 use crate::moves::{Code, Device, Edit, Factor, Login, Submitted};
 use crate::setup::MINUTE;
@@ -133,6 +134,11 @@ impl Player<'_> {
         Ok(())
     }
 
+    /// Returns `false` if a call of this step may have failed, or may yet fail in the background.
+    const fn is_calm(&self) -> bool {
+        self.trouble.is_none() && !self.model.is_troubled
+    }
+
     async fn try_code(&mut self, pending: &Pending, is_right: bool) -> Checked {
         let (attempt, id) = (pending.attempt, self.model.sessions[pending.session].id);
         let (hold, (least, _)) = (self.world.hold.clone(), pending.spent.get());
@@ -151,6 +157,8 @@ impl Player<'_> {
             }
             Ok(user)
         };
+        let codes = Count(attempt.login.user(), attempt.password);
+        self.model.is_troubled |= self.model.may_wait_for(codes);
         let reply = self.request(attempt.device, Route::Post, handler).await?;
         let has_failed = self.world.network.has_failed();
         if let Some(pending) = &mut self.client(attempt.device).pending {
@@ -184,10 +192,18 @@ impl Player<'_> {
             ("sign-in-expired", is_expired),
             ("already-signed-in", is_signed_in),
             ("too-many-attempts", is_spent.max(is_elsewhere)),
+            ("rate-limited", self.model.is_used_up(codes)),
             ("revoked", is_outdated.max(by_sign_in)),
             ("limit-reached", by_sign_in),
         ];
         let mut happens = reply.expect("a code", &refusals)?;
+
+        // A code that is right or refused counts only if it cannot be taken back.
+        let is_calm = self.is_calm();
+        let is_wrong = happens.min((!is_right).into());
+        let counted = is_wrong.max(Truth::from(!is_calm).perhaps());
+        self.model.add_guess(codes, counted, is_calm);
+
         if let Outcome::Refused(refusal) = &reply.outcome
             && matches!(refusal.as_str(), "revoked" | "limit-reached")
         {
