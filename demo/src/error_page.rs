@@ -40,8 +40,8 @@ pub(crate) async fn as_page(request: Request, next: Next) -> Response {
     };
 
     let detail = match minutes_to_wait(&parts) {
-        Some(1) => "Please wait a minute, then try again.".to_owned(),
-        Some(minutes) => format!("Please wait {minutes} minutes, then try again."),
+        Some(1) => "Please wait a minute, then try again".to_owned(),
+        Some(minutes) => format!("Please wait {minutes} minutes, then try again"),
         None => shown.detail,
     };
 

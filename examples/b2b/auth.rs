@@ -16,7 +16,7 @@ use session_tower::{
 };
 use tower_http::cors::CorsLayer;
 
-use super::db::{Data, Db, User};
+use super::db::{Data, Db, User, verify};
 use super::pages::{self, Code, Customer, Login, Password, Reply, go};
 use super::password;
 
@@ -61,8 +61,9 @@ async fn sign_in_form(session: Option<SignedIn>, query: SignInQuery) -> Reply {
 }
 
 async fn sign_in(session: Session, db: Data, query: SignInQuery, Form(form): Form<Login>) -> Reply {
+    let user = db.named(&form.name).await?;
     let attempt = session.count_attempt(PASSWORDS, &form.name).await?;
-    let Some(user) = db.verify(&form.name, form.password).await? else {
+    let Some(user) = verify(user, form.password).await else {
         return Ok(pages::ask_again(pages::sign_in()));
     };
     attempt.succeeded().await;

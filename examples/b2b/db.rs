@@ -59,6 +59,16 @@ impl User {
     }
 }
 
+/// Returns the user, if there is one and this is their password.
+pub async fn verify(user: Option<User>, password: String) -> Option<User> {
+    let Some(user) = user else {
+        // As slow as a verification, so that an unknown name is not refused much sooner.
+        hash(password).await;
+        return None;
+    };
+    user.has_password(password).await.then_some(user)
+}
+
 async fn hash(password: String) -> String {
     let hashing = spawn_blocking(|| password_auth::generate_hash(password));
     hashing.await.expect("hashing does not panic")
@@ -93,7 +103,7 @@ impl Db {
         query.bind(id).fetch_optional(&self.0).await
     }
 
-    async fn named(&self, name: &str) -> sqlx::Result<Option<User>> {
+    pub async fn named(&self, name: &str) -> sqlx::Result<Option<User>> {
         let query = sqlx::query_as("SELECT * FROM users WHERE name = ? AND NOT banned");
         query.bind(name).fetch_optional(&self.0).await
     }
@@ -101,16 +111,6 @@ impl Db {
     /// Finds a user who is not one of the staff.
     pub async fn customer(&self, name: &str) -> sqlx::Result<Option<User>> {
         Ok(self.named(name).await?.filter(|user| !user.is_support))
-    }
-
-    /// Returns the user with this name, if this is their password.
-    pub async fn verify(&self, name: &str, password: String) -> sqlx::Result<Option<User>> {
-        let Some(user) = self.named(name).await? else {
-            // As slow as a verification, so that an unknown name is not refused much sooner.
-            hash(password).await;
-            return Ok(None);
-        };
-        Ok(user.has_password(password).await.then_some(user))
     }
 
     /// Fails if the password has changed since `user` was loaded, so it cannot undo a reset.
