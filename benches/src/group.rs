@@ -174,14 +174,18 @@ impl Group {
                 Service::MemoryDirectory,
                 vec![ours::sqlite(false), floors::rusqlite(false)],
             ),
-            // Each commit waits for the disk. Loads are the same.
+            // Each commit waits for the disk, except with our faster option. Loads are the same.
             Self {
                 name: "sqlite full",
                 service: Service::Directory,
                 operations: &[Operation::Write, Operation::Create],
                 burst: 1,
                 divisor: 20,
-                contenders: vec![ours::sqlite(true), floors::rusqlite(true)],
+                contenders: vec![
+                    ours::sqlite(true),
+                    ours::sqlite(false),
+                    floors::rusqlite(true),
+                ],
             },
         ];
         all.retain(|group| group.service != Service::Valkey || env::var_os(VALKEY).is_some());
