@@ -35,7 +35,7 @@ pub(crate) const NOTES: &[(&str, &str)] = &[
     (
         "No set-up checks",
         "`cargo xtask test --only system,soak` checks partitions, wrong clocks and evictions. \
-         No test cuts the power.",
+         Only SQLite's tests imitate a power cut.",
     ),
     (
         "The proxy loses a commit",
