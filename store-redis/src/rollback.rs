@@ -37,8 +37,9 @@ const PAGE: usize = 100;
 /// and only the one that is ahead finds anything, so only that one goes at full speed.
 const SWEEP_PAUSE: Duration = Duration::from_secs(1);
 
-/// The pause after a page that could not be read completely.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+/// The pause for each end that is confirmed. Every application server reads every end, so a burst
+/// of them must not reach Redis all at once.
+const CONFIRM_PAUSE: Duration = Duration::from_millis(1);
 
 /// The time between two warnings.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -85,14 +86,18 @@ impl RecentEnds {
     }
 
     pub(crate) fn contains(&self, id: SessionId) -> bool {
-        self.ends.read().ended_at.contains_key(&id)
+        self.ended_at(id).is_some()
+    }
+
+    fn ended_at(&self, id: SessionId) -> Option<Timestamp> {
+        self.ends.read().ended_at.get(&id).copied()
     }
 
     /// Returns whether a live record is that of a session that has ended.
     pub(crate) fn is_revived(&self, id: SessionId, record: &Record) -> bool {
         // An id that is derived from a text can be used again once its tombstone is gone. Half of
         // that time leaves a margin on both sides for clocks that differ.
-        let ended_at = self.ends.read().ended_at.get(&id).copied();
+        let ended_at = self.ended_at(id);
         ended_at.is_some_and(|at| record.created_at() < at + REMEMBERED / 2)
     }
 
@@ -143,7 +148,9 @@ impl Shared {
     /// Remembers an end that the feed has reported, if it has left a tombstone. The databases of
     /// one Redis share their channels, so it may be that of a copy in another database.
     async fn confirm_end(&self, id: SessionId) {
-        if self.recent_ends.contains(id) {
+        // An id that is derived from a text can end a second time.
+        let ended_at = self.recent_ends.ended_at(id);
+        if ended_at.is_some_and(|at| self.clock.estimate() < at + REMEMBERED / 2) {
             return;
         }
 
@@ -164,10 +171,7 @@ impl Shared {
             match outcome {
                 Ok(true) => pause = Duration::ZERO,
                 // It goes last, so that one master of a cluster does not hold up the others.
-                Err(error) if error.kind().is_outage() => {
-                    unswept.push_back(id);
-                    pause = pause.min(RETRY_PAUSE);
-                }
+                Err(error) if error.kind().is_outage() => unswept.push_back(id),
                 // Nobody can open a record that cannot be read.
                 Ok(false) | Err(_) => {}
             }
@@ -212,7 +216,10 @@ async fn confirm(mut reported: mpsc::Receiver<SessionId>, store: &Weak<Shared>) 
     while reported.recv_many(&mut page, PAGE).await > 0
         && let Some(store) = store.upgrade()
     {
+        let pause = page.iter().map(|_| CONFIRM_PAUSE).sum();
         join_all(page.drain(..).map(|id| store.confirm_end(id))).await;
+        drop(store);
+        sleep(pause).await;
     }
 }
 

@@ -96,6 +96,24 @@ async fn every_kind_of_end_holds_on_the_server_that_made_it() {
 }
 
 #[tokio::test]
+async fn a_session_that_is_brought_back_evicts_no_other() {
+    let mut server = RedisServer::start(&[]);
+    let store = without_feed(&server).await;
+    let alice = fresh_subject();
+    let [kept, ended] = [user(&store, &alice).await, user(&store, &alice).await];
+    take_snapshot(&server);
+    assert!(store.delete(ended, Remember::Id).await.unwrap());
+
+    crash(&mut server);
+    assert!(live(&store, kept).await.is_some());
+    sign_in(&store, &alice, &new_record(), end_oldest(2)).await;
+
+    let newcomer = without_feed(&server).await;
+    assert!(live(&newcomer, kept).await.is_some());
+    assert!(live(&newcomer, ended).await.is_none());
+}
+
+#[tokio::test]
 async fn an_end_holds_on_a_server_that_has_only_heard_of_it() {
     let (mut server, store) = start().await;
     let ids = visitors(&store, 200).await;
