@@ -4,6 +4,7 @@
 //! ones meet far more often ("swarm testing", Groce and others, 2012). It has few users and
 //! devices, so that they get in each other's way.
 
+mod guesses;
 mod mail;
 mod retry;
 mod tables;
@@ -92,6 +93,7 @@ pub(crate) fn generate(seed: u64) -> Story {
     let mut story = Story { setup, steps };
     if story.setup.has(Feature::Users) {
         generator.weave_mail(&mut story);
+        generator.weave_guesses(&mut story);
     }
     if generator.chance(0.3) {
         generator.weave_retry(&mut story);
@@ -101,7 +103,8 @@ pub(crate) fn generate(seed: u64) -> Story {
 
 /// The names of all kinds of moves.
 pub(crate) fn move_names() -> Vec<String> {
-    [kind_names(), mail::NAMES.map(String::from).into()].concat()
+    let woven = mail::NAMES.into_iter().chain(guesses::NAMES);
+    [kind_names(), woven.map(String::from).collect()].concat()
 }
 
 fn kind_names() -> Vec<String> {

@@ -6,19 +6,50 @@ use super::{End, Model, Truth};
 use crate::moves::User;
 use crate::setup::{HOUR, MINUTE};
 
+/// The limit on passwords, small enough for a story to reach it.
+pub(crate) const PER_PAIR: usize = 2;
+pub(crate) const PER_ACCOUNT: usize = 4;
+pub(crate) const PER_CLIENT: usize = 3;
+pub(crate) const WINDOW: Duration = MINUTE.saturating_mul(10);
+
 /// The wrong codes that one client gets. Browsers have no address here, so they are all one.
 const CODES: usize = 9;
 
 /// The time for which an attempt without an outcome keeps others waiting.
 const LEASE: Duration = MINUTE;
 
-/// The count of a user's wrong codes, under one of their passwords.
+/// One of the counts that an attempt enters.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) struct Count(pub(crate) User, pub(crate) Option<u32>);
+pub(crate) enum Count {
+    Pair(User, u8),
+    Account(User),
+    Client(u8),
+    /// With the user's password.
+    Codes(User, Option<u32>),
+}
+
+impl Count {
+    const fn max(self) -> usize {
+        match self {
+            Self::Pair(..) => PER_PAIR,
+            Self::Account(_) => PER_ACCOUNT,
+            Self::Client(_) => PER_CLIENT,
+            Self::Codes(..) => CODES,
+        }
+    }
+
+    const fn window(self) -> Duration {
+        match self {
+            Self::Codes(..) => HOUR,
+            _ => WINDOW,
+        }
+    }
+}
 
 /// A failed attempt in one count.
 struct Guess {
     count: Count,
+    by: (User, u8),
     end: End,
     /// Ahead if its server may not have reported the outcome.
     lease: End,
@@ -41,7 +72,7 @@ impl Model<'_> {
         let guesses = self.guesses.all.iter().filter(|guess| guess.count == count);
         let mut counted = Vec::from_iter(guesses.map(|guess| guess.end.is_ahead(self.now)));
         counted.sort();
-        let last = counted.into_iter().rev().nth(CODES - 1);
+        let last = counted.into_iter().rev().nth(count.max() - 1);
         self.unless_overlapping(last.unwrap_or(Truth::No))
     }
 
@@ -53,8 +84,14 @@ impl Model<'_> {
     }
 
     /// Records a failed attempt, if it is `counted`.
-    pub(crate) fn add_guess(&mut self, count: Count, counted: Truth, is_reported: bool) {
-        let mut end = End::after(self.now, HOUR, "its window");
+    pub(crate) fn add_guess(
+        &mut self,
+        count: Count,
+        by: (User, u8),
+        counted: Truth,
+        is_reported: bool,
+    ) {
+        let mut end = End::after(self.now, count.window(), "its window");
         let doubt = !self.unless_overlapping(counted);
         end.advance(End::at(self.now, "a refusal"), doubt);
 
@@ -62,6 +99,35 @@ impl Model<'_> {
             true => End::at(self.now, "its report"),
             false => End::after(self.now, LEASE, "its lease"),
         };
-        self.guesses.all.push(Guess { count, end, lease });
+        self.guesses.all.push(Guess {
+            count,
+            by,
+            end,
+            lease,
+        });
+    }
+
+    /// Records a right password, which clears the client's reported failures if that `happens`.
+    pub(crate) fn forgive(&mut self, by: (User, u8), happens: Truth) {
+        let (now, happens) = (self.now, self.unless_overlapping(happens));
+        let is_password = |guess: &&mut Guess| !matches!(guess.count, Count::Codes(..));
+
+        for guess in self.guesses.all.iter_mut().filter(is_password) {
+            if guess.by == by {
+                let has_failed = (!guess.lease.is_ahead(now)).max(Truth::Maybe);
+                let end = End::at(now, "the right password");
+                guess.end.advance(end, happens.min(has_failed));
+            }
+        }
+    }
+
+    /// Records a call of `clear_attempts`, if that `happens`.
+    pub(crate) fn clear_attempts(&mut self, user: User, happens: Truth) {
+        let (now, happens) = (self.now, self.unless_overlapping(happens));
+        for guess in &mut self.guesses.all {
+            if matches!(guess.count, Count::Pair(of, _) | Count::Account(of) if of == user) {
+                guess.end.advance(End::at(now, "a reset"), happens);
+            }
+        }
     }
 }

@@ -231,3 +231,12 @@ pub(crate) enum Via {
     Socket,
     Store,
 }
+
+/// The password of an attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Guess {
+    Right,
+    Wrong,
+    /// Two wrong ones at once, with the seed of their race.
+    WrongTwice(u8),
+}

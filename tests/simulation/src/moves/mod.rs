@@ -11,8 +11,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::arguments::{
-    Claims, Click, Code, Device, Edit, Factor, FeedState, Former, Job, Login, Names, PeerCall,
-    Purpose, Submitted, Token, User, Via,
+    Claims, Click, Code, Device, Edit, Factor, FeedState, Former, Guess, Job, Login, Names,
+    PeerCall, Purpose, Submitted, Token, User, Via,
 };
 use crate::setup::Procedure;
 
@@ -110,6 +110,11 @@ pub(crate) enum Move {
     FollowLink(usize, Click),
     /// The application ends all links with the user and the purpose of this one.
     EndLinks(usize),
+
+    // Limits on attempts: `play/guesses.rs`.
+    /// The `u8` is the client's address.
+    TryPassword(User, u8, Guess),
+    ClearAttempts(User),
 
     // Staff: `play/impersonation.rs`.
     Impersonate(Device, User),
@@ -271,6 +276,7 @@ impl Move {
                     | Self::RefreshTwice(..)
                     | Self::OpenWebViewTwice(..)
                     | Self::FollowLink(_, Click::Twice(_))
+                    | Self::TryPassword(.., Guess::WrongTwice(_))
                     | Self::StealSignIn(_)
                     | Self::Run(_)
                     | Self::Probe

@@ -15,6 +15,7 @@ mod cookies;
 mod crossing;
 mod deploy;
 mod freeze;
+mod guesses;
 mod hold;
 mod impersonation;
 mod mail;
@@ -263,6 +264,9 @@ impl<'a> Player<'a> {
             Move::AskForLink(device, purpose) => self.ask_for_link(device, purpose).await,
             Move::FollowLink(nth, click) => self.follow_link(nth, click).await,
             Move::EndLinks(nth) => self.end_links(nth).await,
+
+            Move::TryPassword(user, client, guess) => self.try_password(user, client, guess).await,
+            Move::ClearAttempts(user) => self.clear_attempts(user).await,
 
             Move::Impersonate(browser, user) => self.impersonate(browser, user).await,
             Move::StopImpersonating(browser) => self.stop_impersonating(browser).await,

@@ -135,7 +135,7 @@ impl Player<'_> {
     }
 
     /// Returns `false` if a call of this step may have failed, or may yet fail in the background.
-    const fn is_calm(&self) -> bool {
+    pub(super) const fn is_calm(&self) -> bool {
         self.trouble.is_none() && !self.model.is_troubled
     }
 
@@ -157,7 +157,7 @@ impl Player<'_> {
             }
             Ok(user)
         };
-        let codes = Count(attempt.login.user(), attempt.password);
+        let codes = Count::Codes(attempt.login.user(), attempt.password);
         self.model.is_troubled |= self.model.may_wait_for(codes);
         let reply = self.request(attempt.device, Route::Post, handler).await?;
         let has_failed = self.world.network.has_failed();
@@ -202,7 +202,8 @@ impl Player<'_> {
         let is_calm = self.is_calm();
         let is_wrong = happens.min((!is_right).into());
         let counted = is_wrong.max(Truth::from(!is_calm).perhaps());
-        self.model.add_guess(codes, counted, is_calm);
+        let by = (attempt.login.user(), 0);
+        self.model.add_guess(codes, by, counted, is_calm);
 
         if let Outcome::Refused(refusal) = &reply.outcome
             && matches!(refusal.as_str(), "revoked" | "limit-reached")
