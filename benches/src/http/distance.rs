@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_secs(61);
 pub(super) const REFERENCE: &str = "tower-sessions";
 
 /// The columns of the tables.
-const PAGES: [&str; 16] = [
+const PAGES: [&str; 17] = [
     "read",
     "read after a pause",
     "first write",
@@ -41,6 +41,7 @@ const PAGES: [&str; 16] = [
     "first page",
     "sign-in, no cart",
     "first page, no cart",
+    "sign-in, no cart, with a limit",
     "sign-out",
     "sign out others",
     "token refresh",
@@ -259,7 +260,7 @@ async fn visit(
     let mut browser = Browser::new();
     // A request without a page only prepares the next ones.
     let mut get = async |page: &'static str, route: &str| {
-        if page == "sign-in, no cart" {
+        if page.starts_with("sign-in, no cart") {
             browser = Browser::new();
         }
         if routing == Routing::RoundRobin {
@@ -303,5 +304,8 @@ async fn visit(
         };
         get("sign-in, no cart", sign_in).await;
         get("first page, no cart", page).await;
+        if site.role == Role::Ours {
+            get("sign-in, no cart, with a limit", "/visit/limited").await;
+        }
     }
 }
