@@ -194,5 +194,6 @@ async fn during_a_move_each_walk_lists_the_keys_of_redis_once() {
     assert_eq!(listings(), 1);
 
     assert_eq!(end_all(&sessions).await[0], r#"{"count":6000}"#);
-    assert_eq!(listings(), 3);
+    // One begins the estimate for the progress reports, and each pass has its own.
+    assert_eq!(listings(), 1 + 3);
 }
