@@ -143,7 +143,8 @@ mod tests {
         session.commit(HandlerOutcome::Answered).await;
 
         let request = r#"{"end": {"whose": "everybody", "by": {"name": "root"}}}"#;
-        let replies = crate::carry_out(sessions, true, request).await.unwrap();
+        let mut replies = crate::carry_out(sessions, true, request).await.unwrap();
+        replies.retain(|reply| !reply.starts_with(r#"{"progress""#));
 
         assert!(replies[0].starts_with(r#"{"warning":"#), "{replies:?}");
         assert!(replies[0].contains("log"), "{replies:?}");
