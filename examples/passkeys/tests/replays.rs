@@ -142,11 +142,13 @@ async fn a_sign_in_does_not_duplicate_another_tabs_challenge(site: Deployment) {
 }
 
 async fn a_second_step_signs_in_once(site: Deployment) {
-    let (_, passkey) = site.sign_up("alice").await;
-    for _ in 0..ROUNDS {
+    for round in 1..=ROUNDS {
+        // A refused replay counts against its user's limit on wrong second factors.
+        let name = format!("user {round}");
+        let (_, passkey) = site.sign_up(&name).await;
         let before = site.sign_ins(&passkey).await;
         let mut browser = site.browser();
-        browser.post("/password", &json!("alice")).await.assert_ok();
+        browser.post("/password", &json!(name)).await.assert_ok();
         let answer = browser.answer("/second-step", &passkey).await;
 
         replay(&mut browser, "/second-step", &answer).await;

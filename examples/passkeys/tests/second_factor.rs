@@ -10,7 +10,7 @@ use crate::authenticator::Authenticator;
 use crate::example::app::{FACTOR, NextPage, Routes, Shared};
 use crate::example::assertion::{self, Assertion, Begun};
 use crate::example::db::User;
-use crate::fixture::{Deployment, WRONG};
+use crate::fixture::{Deployment, EXPIRED, WRONG};
 
 pub fn routes() -> Routes {
     Routes::new()
@@ -78,6 +78,13 @@ async fn her_own_passkey_does_not_follow_another_users_password() {
     let answer = browser.answer("/second-step", &passkey).await;
     browser.post("/password", &json!("alice")).await.assert_ok();
 
+    // Her challenge has not passed to Alice's sign-in.
+    browser
+        .post("/second-step", &answer)
+        .await
+        .assert_refused(403, EXPIRED);
+
+    let answer = browser.answer("/second-step", &passkey).await;
     browser
         .post("/second-step", &answer)
         .await
