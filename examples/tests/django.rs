@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::routing::post;
-use session_tower::{Error, ManualClock, Session, SessionLayer, Sessions, SignIn, Site};
+use session_tower::{Error, ManualClock, Session, SessionLayer, Sessions, SignIn, Site, Timeouts};
 use store_memory::MemoryStore;
 
 async fn sign_in(session: Session, user: String) -> Result<(), Error> {
@@ -27,7 +27,10 @@ async fn both_applications_see_the_same_user_while_routes_move() {
 
     let site = Site::new(&rust).unwrap();
     let clock = ManualClock::default();
-    let sessions = Sessions::new(MemoryStore::builder().clock(clock.clone()).build());
+    let store = MemoryStore::builder().clock(clock.clone()).build();
+    // A development site renews no cookie unless it is told to.
+    let timeouts = Timeouts::default().with_renewal(Duration::from_secs(15 * 60));
+    let sessions = Sessions::builder(store).timeouts(timeouts).build();
     let wait = move || async move { clock.advance(Duration::from_secs(20 * 60)) };
     let app = Router::new()
         .route("/sign-in", post(sign_in))

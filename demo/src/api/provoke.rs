@@ -133,7 +133,9 @@ impl Stored {
             .await
             .map_err(|error| Problem::from(&error))?;
 
-        let stored = sessions.iter().map(|(id, record)| Self {
+        // Counts of attempts, for example, are nobody's session.
+        let sessions = sessions.iter().filter(|(_, record)| !record.is_reserved());
+        let stored = sessions.map(|(id, record)| Self {
             id: *id,
             subject: record.subject().map(str::to_owned),
             bytes: record.as_bytes().len(),

@@ -5,13 +5,14 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use session_core::store::Applied;
 use session_core::{SessionError, Verdict};
+use session_tower::tokens::{Stateless, TokenRejection};
 use session_tower::{Session, SignedIn};
 
 use super::session::SessionView;
 use crate::app::App;
 use crate::body::Json;
 use crate::credentials::{self, Device};
-use crate::problem::Problem;
+use crate::problem::{Kind, Problem};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -59,7 +60,13 @@ pub(crate) struct Ended {
 pub(crate) async fn sign_out_others(
     State(app): State<App>,
     user: SignedIn,
+    token: Result<Stateless, TokenRejection>,
 ) -> Result<axum::Json<Ended>, Problem> {
+    if token.is_ok() {
+        let detail = "this would not revoke copies of your tokens: use /api/token/sign-out-others";
+        return Err(Problem::new(Kind::BadRequest, detail));
+    }
+
     app.require_recent(&user)?;
     let ended = user.sign_out_others().await?;
     Ok(axum::Json(Ended { ended }))

@@ -58,7 +58,8 @@ async fn a_redis_failure_is_logged_once_with_its_cause() {
     assert_eq!(status, StatusCode::OK);
     assert!(reason.contains("full"), "{reason}");
     assert_eq!(shop.server.metric("session_store_fullness").await, 1);
-    assert!(shop.errors("sign_in", "full").await > 0);
+    // The count of attempts comes first, in a record that may exist already.
+    assert!(shop.errors("apply", "full").await + shop.errors("sign_in", "full").await > 0);
     order(&redis, "CONFIG SET maxmemory 0");
     shop.works_again().await;
 }

@@ -175,15 +175,15 @@ async fn phones_and_browsers_share_one_list_and_one_limit() {
     // This is the third device. The browser was the first, so its session is evicted.
     let tablet = sign_in(&server.client()).await;
     assert_eq!(browser.subject().await, None);
-    // The phone signs the tablet out.
-    let others = server
-        .client()
-        .post("/api/sign-out-others", &json!({}))
-        .bearer_auth(phone["access_token"].as_str().unwrap());
-    assert_eq!(
-        json_of(others.send().await.unwrap()).await,
-        json!({ "ended": 1 })
-    );
+    // The phone signs the tablet out, on the route that replaces its own tokens.
+    let body = json!({ "password": "wonderland", "refresh_token": phone["refresh_token"] });
+    let others = async |path: &str| {
+        let request = server.client().post(path, &body);
+        let request = request.bearer_auth(phone["access_token"].as_str().unwrap());
+        request.send().await.unwrap()
+    };
+    assert_eq!(others("/api/sign-out-others").await.status(), 400);
+    let phone = json_of(others("/api/token/sign-out-others").await).await;
     assert_eq!(
         me(&browser, &tablet).await.status(),
         StatusCode::UNAUTHORIZED
