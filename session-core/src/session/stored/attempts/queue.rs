@@ -16,7 +16,7 @@ use crate::store::StoreError;
 /// The maximum number of edits that wait for one bucket.
 const MAX_WAITING: usize = 4096;
 
-/// Whether an edit was applied, and the bucket's record after it.
+/// The outcome of an edit: `true` if it was applied, and the bucket's record after it.
 pub(super) type Reply = Result<(bool, Singleton), StoreError>;
 
 #[derive(Debug)]

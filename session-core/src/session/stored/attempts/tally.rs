@@ -27,9 +27,20 @@ pub(crate) struct Tally {
     pub(crate) id: u32,
 }
 
+/// The attempts that one number of a limit counts together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Scope {
+    /// Those of one client at one account.
+    Pair,
+    Account,
+    Client,
+}
+
 /// The attempts that a bucket allows.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Quota {
+    /// The meaning of `key`.
+    pub(crate) scope: Scope,
     /// With the same `key`.
     pub(crate) per_key: usize,
     /// With the same `key` and `other`.
@@ -51,8 +62,8 @@ pub(crate) enum Room {
     Free,
     /// There is none now, but there will be if an attempt in progress succeeds.
     Busy,
-    /// Failed attempts have used it up, for this long.
-    UsedUp(Duration),
+    /// The failed attempts in a scope have used it up, for this long.
+    UsedUp(Duration, Scope),
 }
 
 /// A change of a bucket. Applying one twice does no harm.
@@ -112,28 +123,33 @@ impl Tallies {
     }
 
     pub(crate) fn room_for(&self, new: Tally, quota: Quota) -> Room {
-        let of_key = self.room_among(quota.per_key, |tally| tally.key == new.key);
-        let of_pair = self.room_among(quota.per_pair, |tally| tally.has_pair_of(new));
+        let of_key = self.room_in(quota.scope, quota.per_key, new);
+        let of_pair = self.room_in(Scope::Pair, quota.per_pair, new);
         of_key.max(of_pair)
     }
 
-    fn room_among(&self, max: usize, is_counted: impl Fn(&Tally) -> bool) -> Room {
-        let counted = || self.all.iter().filter(|tally| is_counted(tally));
+    fn room_in(&self, scope: Scope, max: usize, new: Tally) -> Room {
+        let is_counted = |tally: &&Tally| match scope {
+            Scope::Pair => tally.has_pair_of(new),
+            Scope::Account | Scope::Client => tally.key == new.key,
+        };
+        let counted = || self.all.iter().filter(is_counted);
         if counted().count() < max {
             return Room::Free;
         }
 
         // There is room again once fewer than `max` failures are left.
         let failed = counted().filter(|tally| tally.has_failed(self.ages, self.now));
-        match failed.rev().nth(max.saturating_sub(1)) {
-            Some(tally) => Room::UsedUp(self.ages.window.saturating_sub(tally.age(self.now))),
-            None => Room::Busy,
-        }
+        let Some(decisive) = failed.rev().nth(max.saturating_sub(1)) else {
+            return Room::Busy;
+        };
+        let retry_after = self.ages.window.saturating_sub(decisive.age(self.now));
+        Room::UsedUp(retry_after, scope)
     }
 
     /// Applies an edit, and returns whether it has found room, or anything to change.
     pub(crate) fn apply(&mut self, edit: Edit) -> bool {
-        let (ages, now) = (self.ages, self.now);
+        let Self { ages, now, .. } = *self;
         match edit {
             Edit::Enter(new, quota) => self.enter(new, quota),
             Edit::Fail(own) => {
