@@ -81,7 +81,6 @@ macro_rules! pages {
             "crypto-provider": "docs/reference/dependencies.md#if-your-application-uses-ring",
             "dependencies": "docs/reference/dependencies.md",
             "devices": "docs/reference/api.md#devices",
-            "disconnects": "docs/reference/api.md#when-the-client-disconnects",
             "error-statuses": "docs/reference/api.md#status-codes",
             "failed-sign-outs": "docs/operations/outages.md#sign-outs",
             "go-live": "docs/guide/go-live.md",
