@@ -22,7 +22,7 @@ use crate::redis::routing::slot_map::{Master, SlotMap};
 
 /// The interval at which connections, and the assignment of slots to masters, are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// The time to listen to some of the masters before the others are tried again.
+/// The pause between two attempts to reach the masters that a subscription lacks.
 const PARTIAL_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Receives messages from all masters and publishes them to readers. The task ends with this value.
@@ -154,7 +154,8 @@ impl Subscription {
         opened.map_err(|_| timed_out())?
     }
 
-    /// Publishes messages until a connection is lost or another master has taken over.
+    /// Publishes messages until a connection is lost, another master has taken over, or a missing
+    /// one is back.
     async fn listen(self, channel: &Messages, publisher: &FeedPublisher) {
         // The messages of all connections arrive in one stream, each with the number of its
         // connection. A closed connection yields `None`, which ends the subscription.
@@ -187,17 +188,13 @@ impl Subscription {
         };
 
         // A lost connection and an idle one look alike, so they are pinged.
-        let checking = async {
-            if self.is_complete {
-                check_servers(&channel.client, &self.slot_map, sinks).await;
-            } else {
-                sleep(PARTIAL_RETRY_PAUSE).await;
-            }
-        };
+        let checking = check_servers(&channel.client, &self.slot_map, sinks);
+        let retrying = retry_missing(channel, &self.slot_map, &masters);
 
         tokio::select! {
             () = receiving => {}
             () = checking => {}
+            () = retrying, if !self.is_complete => {}
             () = channel.is_outdated.notified() => {}
         }
     }
@@ -220,6 +217,32 @@ async fn check_servers(client: &Client, slot_map: &SlotMap, mut sinks: Vec<PubSu
             Ok(Ok(now)) if now != *slot_map => return,
             // Nothing has changed, or the query has failed and the next round repeats it.
             _ => {}
+        }
+    }
+}
+
+/// Returns when a master that is not `connected` accepts a subscription, or the slots have moved.
+///
+/// The other connections stay open meanwhile, and receive all messages of the cluster. Replacing
+/// them would be a gap, after which every application server [sweeps](crate::rollback) anew.
+async fn retry_missing(channel: &Messages, slot_map: &SlotMap, connected: &[Master]) {
+    let client = &channel.client;
+    loop {
+        sleep(PARTIAL_RETRY_PAUSE).await;
+
+        // An equal map may have a newer address.
+        let current = match timeout(client.timeout, client.slot_map()).await {
+            Ok(Ok(current)) if current == *slot_map => current,
+            Ok(Ok(_)) => return,
+            Ok(Err(_)) | Err(_) => continue,
+        };
+
+        let attempts = current
+            .masters()
+            .filter(|master| !connected.contains(master))
+            .map(|master| client.connector.listen(&master.address, &channel.name));
+        if join_all(attempts).await.iter().any(Result::is_ok) {
+            return;
         }
     }
 }

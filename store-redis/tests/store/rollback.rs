@@ -1,19 +1,24 @@
 //! Sessions that had ended, on a Redis that returns to its snapshot.
 
+use std::future::ready;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use session_core::adapter::Presented;
+use session_core::store::feed::FeedItem;
 use session_core::store::{
-    ApplyOutcome, REMEMBERED, Remember, Scan as _, SessionId, SessionStore as _,
+    ApplyOutcome, REMEMBERED, Remember, Scan as _, SessionId, SessionStore as _, Watch as _,
 };
-use session_core::{Clock as _, ManualClock, Sessions, SystemClock};
+use session_core::{Adopted, Adoption, Clock as _, ManualClock, Sessions, SystemClock};
 use store_redis::RedisStore;
 use test_servers::{RedisServer, eventually};
 use test_support::sessions::{
     applied, end_oldest, fresh_id, fresh_subject, live, new_record, set, sign_in, user, visitor,
 };
+use test_support::time::in_time;
+use tokio::time::sleep;
 
-use crate::support::{builder, count, key, start};
+use crate::support::{builder, connect, count, key, start, steady_cluster};
 
 /// A store that knows only of its own ends, and never sweeps.
 async fn without_feed(server: &RedisServer) -> RedisStore {
@@ -59,6 +64,16 @@ async fn visitors(store: &RedisStore, number: usize) -> Vec<SessionId> {
 async fn count_live(store: &RedisStore, ids: &[SessionId]) -> usize {
     let records = join_all(ids.iter().map(|id| live(store, *id))).await;
     records.into_iter().flatten().count()
+}
+
+async fn assert_survives_a_sweep(server: &RedisServer, store: &RedisStore, id: SessionId) {
+    let before = calls(server, "getrange");
+    assert_eq!(server.ask(&["CLIENT", "KILL", "TYPE", "pubsub"]), "1");
+    eventually("it sweeps", async || calls(server, "getrange") > before).await;
+
+    for _ in 0..2 {
+        assert!(live(store, id).await.is_some());
+    }
 }
 
 #[tokio::test]
@@ -192,7 +207,6 @@ async fn the_end_of_a_copy_in_another_database_does_not_count() {
     assert!(live(&store, copied).await.is_some());
 }
 
-/// An adopted session has such an id, too.
 #[tokio::test]
 async fn a_younger_record_under_an_id_that_is_derived_from_a_text_is_spared() {
     let server = RedisServer::start(&[]);
@@ -211,14 +225,68 @@ async fn a_younger_record_under_an_id_that_is_derived_from_a_text_is_spared() {
     assert!(note().await.unwrap());
     assert!(live(&store, id).await.is_some());
 
-    // A sweep spares it as well.
-    let before = calls(&server, "getrange");
-    assert_eq!(server.ask(&["CLIENT", "KILL", "TYPE", "pubsub"]), "1");
-    eventually("it sweeps", async || calls(&server, "getrange") > before).await;
-    for _ in 0..2 {
-        assert!(live(&store, id).await.is_some());
-    }
+    assert_survives_a_sweep(&server, &store, id).await;
     assert!(!note().await.unwrap());
+}
+
+#[tokio::test]
+async fn a_session_that_is_adopted_again_under_its_former_id_is_spared() {
+    const LIFETIME: Duration = Duration::from_secs(600);
+
+    let server = RedisServer::start(&[]);
+    let clock = ManualClock::default();
+    let store = builder(&server).clock(clock.clone());
+    let store = store.connect().await.unwrap();
+    let sessions = Sessions::builder(store.clone()).cleanup_interval(None);
+    let sessions = sessions.build();
+
+    let find = |cookie| ready(Ok(Some(Adopted::new(cookie).user("alice"))));
+    let adoption = Adoption::new(LIFETIME, find);
+    sessions.note_adoption(&adoption);
+    let adopt = async || {
+        let cookies = [b"a key of the legacy system".as_slice()];
+        let presented = Presented::nothing().with_adoptable(&adoption, cookies);
+        sessions.open(presented).id().await.unwrap()
+    };
+
+    let id = adopt().await.unwrap();
+    assert!(store.delete(id, Remember::Id).await.unwrap());
+    assert_eq!(adopt().await, None);
+
+    // The note that forbids a second adoption expires.
+    clock.advance(2 * LIFETIME);
+    assert_eq!(adopt().await, Some(id));
+    assert_survives_a_sweep(&server, &store, id).await;
+}
+
+#[tokio::test]
+async fn a_cluster_is_not_swept_again_and_again_while_one_master_is_down() {
+    let mut cluster = steady_cluster();
+    let store = connect(&cluster.url()).await.unwrap();
+    let mut feed = store.watch();
+    let ids = visitors(&store, 60).await;
+    store.delete_many(&ids, &mut Vec::new()).await.unwrap();
+
+    let [down, up, _] = cluster.masters() else {
+        panic!("it has three masters");
+    };
+    down.kill();
+    for _ in 0..2 {
+        while in_time(feed.next()).await != Some(FeedItem::Gap) {}
+    }
+
+    // Each of the two gaps has begun one sweep.
+    assert_eq!(up.ask(&["CONFIG", "RESETSTAT"]), "OK");
+    sleep(Duration::from_secs(6)).await;
+    let reads = calls(up, "getrange");
+    assert_eq!(calls(up, "subscribe"), 0, "with {reads} reads");
+    assert!(reads <= 2 * 60, "{reads}");
+
+    // The master may have lost writes, so its return is a gap.
+    down.restart();
+    assert_eq!(in_time(feed.next()).await, Some(FeedItem::Gap));
+    eventually("it sweeps", async || calls(up, "getrange") > reads).await;
+    eventually("it listens to all", async || store.echo(1).await.is_ok()).await;
 }
 
 #[tokio::test]
