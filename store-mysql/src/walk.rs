@@ -1,8 +1,7 @@
 //! Reading all sessions, page by page.
 
 use session_core::store::bulk::{self, Page, Walk};
-use session_core::store::database::{Failure, Overtaken, within};
-use session_core::store::pool::Purpose;
+use session_core::store::database::{Failure, within};
 use session_core::store::{SessionId, StoreError};
 
 use crate::error::NAME;
@@ -46,14 +45,7 @@ impl MySqlStore {
             ),
         };
         let query = format!("SELECT id, subject FROM {{records}} WHERE {range} LIMIT {ROWS}");
-
-        let rows = loop {
-            match self.tables.acquire(Purpose::Read).await?.run(&query).await {
-                // The connection was stale.
-                Err(failure) if failure.is::<Overtaken>() => {}
-                rows => break rows?,
-            }
-        };
+        let rows = self.tables.query(&query).await?;
 
         let mut ids = Vec::new();
         for row in &rows {

@@ -2,7 +2,6 @@
 
 use session_core::StoreError;
 use session_core::store::database::within;
-use session_core::store::pool::Purpose;
 
 use crate::error::NAME;
 use crate::sql::call::get;
@@ -26,7 +25,7 @@ impl Tables {
             );
 
             count += within(NAME, self.deadline(), async {
-                let rows = self.acquire(Purpose::Read).await?.run(&part).await?;
+                let rows = self.query(&part).await?;
                 let count = rows.first().map_or(Ok(0), |row| get::<i64>(row, 0))?;
                 Ok(u64::try_from(count)?)
             })

@@ -148,10 +148,14 @@ async fn request(store: SharedStore, id: SessionId, writes: bool) -> Request {
 
 async fn no_read_fails(kind: Kind) {
     let site = Site::start(kind, GENEROUS).await;
-    let (requests, _) = site.requests_with_drop().await;
+
+    // An administrator is counting the sessions when the connections are dropped.
+    let scan = site.store.abilities().scan.unwrap();
+    let ((requests, _), count) = tokio::join!(site.requests_with_drop(), scan.count());
 
     let failed = requests.iter().filter(|request| !request.has_read);
     assert_eq!(failed.count(), 0);
+    assert_eq!(count.unwrap(), site.ids.len() as u64);
 }
 
 async fn a_short_pause_fails_nothing(kind: Kind) {
@@ -176,14 +180,20 @@ async fn all_is_normal_after_a_second_and_a_half(kind: Kind) {
     let is_normal =
         |request: &&Request| request.is_served && request.ended.since(request.begun) < SECOND / 4;
     let disturbed = requests.iter().filter(|request| !is_normal(request));
-    let last = disturbed.map(|request| request.begun).max();
+    let last = disturbed.clone().map(|request| request.begun).max();
     let lasted = last.unwrap().since(dropped_at);
+
+    // New requests may get by on new connections while those on the dropped ones still hang.
+    let last = disturbed.map(|request| request.ended).max();
+    let hung = last.unwrap().since(dropped_at);
 
     let failed = requests.iter().filter(|request| !request.is_served);
     let failed_reads = failed.clone().filter(|request| !request.has_read).count();
     let failed = failed.count();
     println!(
-        "{kind:?}: {failed} requests failed, {failed_reads} in reads; normal after {lasted:?}"
+        "{kind:?}: {failed} requests failed, {failed_reads} in reads; normal after {lasted:?}; \
+         the last one ended after {hung:?}"
     );
     assert!(failed_reads == 0 && lasted < SECOND * 3 / 2);
+    assert!(hung < MIXED / 2);
 }
