@@ -84,6 +84,21 @@ async fn a_login_that_has_its_privileges_from_a_role_of_the_api_keeps_running() 
 }
 
 #[tokio::test]
+async fn on_neon_the_roles_of_the_api_are_refused_and_revoked_although_they_can_log_in() {
+    let (_server, schema) = host().await;
+    let neon = "CREATE ROLE neon_superuser; ALTER ROLE anonymous LOGIN;
+        ALTER ROLE authenticated LOGIN; DROP OWNED BY anon";
+    schema.run(neon).await;
+    exercise(&schema.store().await).await;
+    assert_eq!(schema.value::<i64>(EXPOSED).await, 0);
+
+    let expose = "GRANT SELECT ON ALL TABLES IN SCHEMA {} TO anonymous";
+    schema.run(expose).await;
+    let error = schema.builder().connect().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Config);
+}
+
+#[tokio::test]
 async fn a_login_that_only_has_the_name_of_such_a_role_keeps_its_privileges() {
     let server = PostgresServer::start(&["fsync=off"]);
     let schema = Schema::on(server.url());

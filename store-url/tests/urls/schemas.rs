@@ -2,7 +2,7 @@
 
 use session_core::{ErrorKind, StoreError};
 use store_postgres::PostgresStore;
-use store_postgres::sqlx::PgPool;
+use store_postgres::sqlx::{PgPool, raw_sql};
 use store_url::AnyStore;
 use test_servers::PostgresServer;
 use test_support::sessions::{live, visitor};
@@ -74,4 +74,23 @@ async fn one_application_keeps_its_sessions_in_public_and_the_other_no_longer_se
 
     let staging = open("currentSchema=staging&schema=staging").await;
     assert!(live(&*staging, id).await.is_none());
+}
+
+/// The store does not look at a role's search path, because its privileges keep the roles apart.
+#[tokio::test]
+async fn a_second_role_with_a_search_path_of_its_own_cannot_use_the_tables_of_the_first() {
+    let server = PostgresServer::start(&["fsync=off"]);
+    let roles = "CREATE ROLE production LOGIN; ALTER ROLE production SET search_path = production;
+        CREATE ROLE staging LOGIN; ALTER ROLE staging SET search_path = staging;
+        GRANT ALL ON SCHEMA public TO production, staging";
+    let superuser = PgPool::connect(&server.url()).await.unwrap();
+    raw_sql(roles).execute(&superuser).await.unwrap();
+    let open = async |login| {
+        let url = server.url().replace("postgres@", login);
+        store_url::open(&format!("{url}?timeout=60s")).await
+    };
+
+    open("production@").await.unwrap();
+    let error = open("staging@").await.map(drop).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Config, "{error:?}");
 }
