@@ -12,6 +12,7 @@ mod logins;
 mod optimistic;
 mod pool;
 mod record;
+mod sender;
 mod sharding_row;
 mod spellings;
 mod timestamps;

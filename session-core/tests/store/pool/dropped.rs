@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use session_core::store::batch::{BatchFailure, BatchSender, Batcher, Batching};
-use session_core::store::pool::{Driver as _, Pool, Purpose};
+use session_core::store::batch::{Batcher, Batching};
+use session_core::store::pool::{Pool, Purpose};
 use session_core::store::wait::Deadline;
-use session_core::store::{Applied, SessionId, StoreError};
+use session_core::store::{Applied, StoreError};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::server::{Admission, Server, execute};
 use super::{CONNECTIONS, MILLISECOND, SECOND, TIMEOUT, now};
+use crate::sender::{Backend, Sender};
 
 /// Requests a second, and the milliseconds of a round trip.
 const SITES: [(u32, u32); 3] = [(50, 2), (800, 10), (2000, 6)];
@@ -31,54 +32,22 @@ async fn load(pool: &Pool<Server>) -> Result<(), StoreError> {
     }
 }
 
-impl BatchSender for Statements {
-    type Operation = ();
-    type Answer = ();
-    type Connection = ();
-
-    fn store(&self) -> &'static str {
-        Server::NAME
-    }
-
+impl Backend for Statements {
     fn in_doubt(&self) -> Applied {
         self.purpose.in_doubt()
-    }
-
-    fn bytes(&self, (): &()) -> usize {
-        1
-    }
-
-    fn session(&self, (): &()) -> Option<SessionId> {
-        None
-    }
-
-    fn worth_sending(&self, under_way: usize) -> usize {
-        12 * under_way.saturating_sub(1)
     }
 
     fn has_free_connection(&self) -> bool {
         self.pool.has_free_slot()
     }
 
-    async fn connection(&self, _: Deadline) -> Result<(), StoreError> {
-        Ok(())
-    }
+    async fn execute(&self, _: usize) -> Result<(), StoreError> {
+        if self.purpose == Purpose::Read {
+            return load(&self.pool).await;
+        }
 
-    async fn send(
-        &self,
-        (): (),
-        operations: &[()],
-    ) -> Result<Vec<Result<(), StoreError>>, BatchFailure> {
-        let sending = async {
-            if self.purpose == Purpose::Read {
-                return load(&self.pool).await;
-            }
-            let lease = self.pool.acquire_for_batch(self.purpose).await?;
-            execute(lease, self.purpose, 1).await
-        };
-
-        sending.await.map_err(BatchFailure::All)?;
-        Ok(vec![Ok(()); operations.len()])
+        let lease = self.pool.acquire_for_batch(self.purpose).await?;
+        execute(lease, self.purpose, 1).await
     }
 }
 
@@ -106,7 +75,7 @@ async fn requests(pool: &Pool<Server>, rate: u32) -> Vec<Request> {
             in_flight: 4,
             ..Batching::default()
         };
-        Arc::new(Batcher::new(Statements { pool, purpose }, limits))
+        Arc::new(Batcher::new(Sender(Statements { pool, purpose }), limits))
     };
     let loads = batcher(Purpose::Read);
     let changes = batcher(Purpose::Change);
