@@ -1,4 +1,4 @@
-//! Ending sessions again that Redis has brought back.
+//! Repeating the sign-outs that Redis has lost in a rollback.
 //!
 //! Redis returns to its last snapshot after a crash, and a replica may take over without the newest
 //! writes. So a store remembers the sessions that have ended last: those that it has ended itself,
@@ -26,7 +26,7 @@ use tokio::time::sleep;
 use crate::feed::FeedListener;
 use crate::shared::Shared;
 
-/// The number of ends that are remembered. By default, Redis takes a snapshot after so many
+/// The number of ended sessions to remember. By default, Redis takes a snapshot after so many
 /// changes, at most once a minute.
 const CAPACITY: usize = 10_000;
 
@@ -139,7 +139,8 @@ impl Shared {
         if was_live && self.recent_ends.log.admit(now).is_some() {
             tracing::warn!(
                 "Redis has lost recent writes, as after a crash or a failover: ending the \
-                 sessions again that it has brought back"
+                 sessions again that it has brought back. To lose less in a crash, set \
+                 `appendonly yes`"
             );
         }
         Ok(was_live)

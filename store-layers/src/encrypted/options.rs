@@ -137,8 +137,7 @@ fn warn_if_ids_reveal_users(sharding: &Sharding) {
             target: "sessions",
             "session ids can be linked to their users despite `hide_users`, because the layers \
              were built before the store was open: build them in the closure passed to \
-             `Connecting::start`. To avoid signing users out, upgrade all servers to this release \
-             first"
+             `Connecting::start`"
         );
     }
 }

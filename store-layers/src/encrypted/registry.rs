@@ -44,7 +44,7 @@ const NOT_ANNOUNCED: &str = "other servers expect a different new key: check the
     configure them to `accept` it first";
 const LACKS_OLDER: &str = "other servers still accept an older encryption key that this server \
     does not have: this server treats sessions encrypted with that key as corrupt and, with \
-    `hide_users`, cannot end them";
+    `hide_users`, cannot end them. Pass that key to `accept`";
 
 /// The result of the last check.
 #[derive(Debug)]

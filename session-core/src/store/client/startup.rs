@@ -26,6 +26,11 @@ pub async fn warn_if_slow<F: Future>(store: &str, address: Option<&str>, work: F
         return output;
     }
 
-    tracing::warn!(target: LOG_TARGET, store, address, "still waiting for the session store");
+    tracing::warn!(
+        target: LOG_TARGET,
+        store,
+        address,
+        "still waiting for the session store: check that it is running and reachable"
+    );
     work.await
 }

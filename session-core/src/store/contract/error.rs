@@ -298,7 +298,8 @@ pub fn skip_corrupt<T>(
                 target: LOG_TARGET,
                 session = %id,
                 error,
-                "skipping an unreadable session while listing sessions"
+                "skipping an unreadable session while listing sessions: upgrade this server if a \
+                 newer one wrote it, or remove it with `sessions end ID`"
             );
             Ok(None)
         }

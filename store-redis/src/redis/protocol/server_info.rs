@@ -158,7 +158,7 @@ impl<'a> ServerInfo<'a> {
     pub(crate) fn weak_consistency(&self) -> Option<&'static str> {
         self.get("upstash_version").and(Some(
             "Upstash may read from lagging replicas: a new session may not be found, and an ended \
-             one may still be accepted",
+             one may still be accepted. Keep sessions on a server that reads from its primary",
         ))
     }
 
