@@ -1,5 +1,4 @@
-//! What a store sees of encrypted sessions, and how encryption is switched on and its keys are
-//! replaced.
+//! Encrypted sessions: their stored form, switching encryption on, and replacing its keys.
 
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;

@@ -7,8 +7,8 @@ use crate::error::refused;
 /// The server's time in milliseconds since 1970, whatever the time zone of the connection.
 const TIME: &str = "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) DIV 1000";
 
-/// Whether the server takes no writes. Since MariaDB 12, `read_only` is a word. Aurora's readers
-/// only set `innodb_read_only`.
+/// The SQL condition that the server takes no writes. Since MariaDB 12, `read_only` is a word.
+/// Aurora's readers only set `innodb_read_only`.
 pub(crate) const READ_ONLY: &str =
     "(CONCAT(@@read_only) NOT IN ('0', 'OFF') OR CONCAT(@@innodb_read_only) NOT IN ('0', 'OFF'))";
 

@@ -1,4 +1,4 @@
-//! What only MySQL does differently. The step `other-servers` runs these tests on it.
+//! The differences of MySQL from MariaDB. The step `other-servers` runs these tests on it.
 
 use store_mysql::MySqlStore;
 use test_servers::MySqlServer;

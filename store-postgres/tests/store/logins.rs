@@ -1,4 +1,4 @@
-//! What each new connection logs in with.
+//! The login of each new connection.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What only newer servers do differently. The step `other-servers` runs these tests on them.
+//! The differences of newer servers. The step `other-servers` runs these tests on them.
 
 use std::time::Duration;
 

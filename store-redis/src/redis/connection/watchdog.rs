@@ -1,4 +1,4 @@
-//! Finding a connection that the network has dropped without a word.
+//! The watchdog, which finds a connection that the network has silently dropped.
 //!
 //! Such a connection looks like one to a slow server. It counts as lost if it stays silent while a
 //! new one gets a reply. Its sockets are closed then, as though the server had reset them: reads

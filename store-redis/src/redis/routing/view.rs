@@ -51,7 +51,7 @@ pub(super) struct View {
     pub(super) is_seed: bool,
 }
 
-/// Where the address of a node comes from.
+/// The source of a node's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ListedBy {
     /// The store's URL has it, so the node is a seed.
@@ -190,7 +190,7 @@ mod tests {
         chosen: Chosen,
     }
 
-    /// What a node says about its cluster.
+    /// A node's report on its cluster.
     #[derive(Clone, Copy, Debug, PartialEq)]
     struct Reply {
         /// The ids of the masters. A master's host is its id in lowercase.

@@ -38,7 +38,7 @@ pub(crate) struct Environment {
     password: &'static str,
     /// The pools of which stores take their options, or their connections.
     pools: Mutex<Vec<PgPool>>,
-    /// What else must run.
+    /// Further servers that must keep running.
     others: Vec<PostgresServer>,
     pooler: Option<Pooler>,
 }

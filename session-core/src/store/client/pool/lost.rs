@@ -1,8 +1,9 @@
-//! Statements on connections that the network has dropped without a word.
+//! Statements on connections that the network has silently dropped.
 //!
 //! When a [hedged load](super::load) wins, each statement that is overdue fails as though the
 //! server had reset its connection. A store then repeats a read, and reports a write as unknown.
-//! That would be a pity if the write is only slow, so the server is asked about it first.
+//! A write fails only once the server says that it is not running, because it may just be slow. A
+//! slow read is repeated too, so long reads must come in pages.
 
 use std::io;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use super::unanswered::until_not_running;
 use super::{Driver, Lease, Pool, Purpose};
 use crate::store::client::wait::now;
 
-/// Ends the wait for one statement if its connection is lost.
+/// A guard that ends the wait for one statement if its connection is lost.
 #[derive(Debug)]
 pub struct Watch<D: Driver> {
     pool: Pool<D>,
@@ -21,7 +22,7 @@ pub struct Watch<D: Driver> {
 }
 
 impl<D: Driver> Lease<D> {
-    /// A watch for the next statement. A [`Read`](Purpose::Read) is whatever commits nothing.
+    /// A watch for the next statement. Pass [`Read`](Purpose::Read) if that commits nothing.
     #[must_use]
     pub fn watch(&self, purpose: Purpose) -> Watch<D> {
         let pool = self.pool().clone();
