@@ -155,12 +155,9 @@ impl PostgresServer {
     /// If it does not start.
     pub fn restart(&mut self) {
         let is_up = until(|| {
+            // It exits while what is left of the one before goes on. If it runs, this does nothing.
             self.process.control("start").unwrap();
-            // It refuses to start while what is left of the one before goes on.
-            (0..50).any(|_| {
-                std::thread::sleep(std::time::Duration::from_millis(20));
-                self.is_ready()
-            })
+            self.is_ready()
         });
         assert!(
             is_up,
