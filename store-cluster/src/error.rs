@@ -37,6 +37,9 @@ impl From<ReplicaError> for StoreError {
             ReplicaError::NoLock => {
                 unavailable().because("timed out waiting for the other nodes to grant a lock")
             }
+            ReplicaError::QueueFull => unavailable()
+                .contention()
+                .because("too many writes are waiting for locks"),
             ReplicaError::NoQuorum => unavailable().because(NO_QUORUM),
             ReplicaError::TooLarge(reason) => Self::too_large(NAME, reason),
             ReplicaError::Full => Self::new(NAME, ErrorKind::Full),

@@ -87,6 +87,8 @@ pub(crate) enum ReplicaError {
     Retired,
     /// The votes for a lock have not arrived in time.
     NoLock,
+    /// Too many writes wait for locks.
+    QueueFull,
     /// Another side of a partition may be serving single uses.
     NoQuorum,
     TooLarge(TooLarge),

@@ -29,6 +29,7 @@ mod voter;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
+use std::sync::Arc;
 
 use session_core::store::record::Revision;
 use session_core::store::{Change, SessionId, Shard};
@@ -56,6 +57,8 @@ pub(crate) struct Locks {
     releases: BTreeMap<u64, Release>,
     /// This node's messages to itself.
     inbox: VecDeque<LockMessage>,
+    /// Every queued write holds a clone, so the number of clones is the length of all queues.
+    queued: Arc<()>,
     electorate: Electorate,
     pub(crate) counts: LockCounts,
 }
@@ -84,7 +87,7 @@ pub(crate) enum WriteKind {
     SingleUse,
 }
 
-/// What the locks must know about a write.
+/// The description of a write, by which the locks decide when it runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Intent {
     shard: Shard,
@@ -142,6 +145,7 @@ struct Queued {
     intent: Intent,
     step: Step,
     confirmed: oneshot::Sender<()>,
+    _counted: Arc<()>,
 }
 
 impl fmt::Debug for Queued {
@@ -198,6 +202,9 @@ impl Replica {
         if intent.kind == WriteKind::SingleUse && !self.has_quorum() {
             return Err(ReplicaError::NoQuorum);
         }
+        if Arc::strong_count(&self.locks.queued) > self.options.max_queued {
+            return Err(ReplicaError::QueueFull);
+        }
 
         let (result, written) = oneshot::channel();
         let (confirmation, confirmed) = oneshot::channel();
@@ -208,6 +215,7 @@ impl Replica {
                 let _ = result.send(write(replica, now, effects));
             }),
             confirmed: confirmation,
+            _counted: Arc::clone(&self.locks.queued),
         };
 
         match intent.kind {

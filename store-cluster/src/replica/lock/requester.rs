@@ -44,10 +44,19 @@ impl Request {
 /// A released lock, whose callers wait until a quorum has confirmed that it held.
 #[derive(Debug)]
 pub(super) struct Release {
-    /// The nodes whose votes were used, each with whether it has confirmed. Another node's word
-    /// does not count: the writes were decided without its operations.
-    voters: BTreeMap<Incarnation, bool>,
+    /// The nodes whose votes were used. Another node's word does not count: the writes were decided
+    /// without its operations.
+    voters: BTreeMap<Incarnation, Confirmation>,
     callers: Vec<(WriteKind, oneshot::Sender<()>)>,
+}
+
+/// The state of one voter's confirmation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Confirmation {
+    Awaited,
+    Received,
+    /// The voter is back on a new link, and no longer knows the lock.
+    Lost,
 }
 
 impl Replica {
@@ -126,9 +135,19 @@ impl Replica {
 
     pub(super) fn on_confirm(&mut self, from: Incarnation, lock: LockId) {
         let release = self.locks.releases.get_mut(&lock.request);
-        if let Some(has_confirmed) = release.and_then(|release| release.voters.get_mut(&from)) {
-            *has_confirmed = true;
+        if let Some(confirmation) = release.and_then(|release| release.voters.get_mut(&from)) {
+            *confirmation = Confirmation::Received;
             self.resume_callers(lock.request);
+        }
+    }
+
+    /// Stops waiting for a peer that has a new link. The end of the old link would be too early:
+    /// if the peer has crashed, the quorum shrinks, and the callers succeed without it.
+    pub(in crate::replica) fn give_up_confirmations_of(&mut self, peer: Incarnation) {
+        for release in self.locks.releases.values_mut() {
+            if let Some(confirmation @ Confirmation::Awaited) = release.voters.get_mut(&peer) {
+                *confirmation = Confirmation::Lost;
+            }
         }
     }
 
@@ -296,7 +315,7 @@ impl Replica {
 
         let asked = request.votes.keys();
         let used = asked.filter(|voter| request.has_vote(**voter));
-        let voters = used.map(|voter| (*voter, false)).collect();
+        let voters = used.map(|voter| (*voter, Confirmation::Awaited)).collect();
         let release = Release { voters, callers };
         self.locks.releases.insert(request.lock.request, release);
         self.release(now, request, Some(self.last_seq()), effects);
@@ -315,22 +334,28 @@ impl Replica {
         }
     }
 
-    /// Resumes the callers whose lock is confirmed, and forgets those that were dropped.
+    /// Resumes the callers whose lock is confirmed. Fails those whose lock no longer can be, and
+    /// forgets those that were dropped.
     fn resume_callers(&mut self, request: u64) {
         let Some(Release { voters, callers }) = self.locks.releases.remove(&request) else {
             return;
         };
 
+        let has_confirmed = |voter| voters.get(&voter) == Some(&Confirmation::Received);
+        let is_lost = |voter| voters.get(&voter) == Some(&Confirmation::Lost);
+        let may_confirm = |voter| voters.contains_key(&voter) && !is_lost(voter);
+
         // All who voted are enough, even if more nodes have joined since.
-        let is_unanimous = voters.values().all(|has_confirmed| *has_confirmed);
-        let has_confirmed = |voter| voters.get(&voter) == Some(&true);
+        let is_unanimous = voters.keys().copied().all(has_confirmed);
+        let is_any_lost = voters.keys().copied().any(is_lost);
 
         let mut waiting = Vec::new();
         for (kind, caller) in callers {
+            let is_hopeless = is_any_lost && !self.is_quorum(kind, may_confirm);
             if is_unanimous || self.is_quorum(kind, has_confirmed) {
                 // The caller may have been dropped.
                 let _ = caller.send(());
-            } else if !caller.is_closed() {
+            } else if !is_hopeless && !caller.is_closed() {
                 waiting.push((kind, caller));
             }
         }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use session_core::JsonText;
 use session_core::store::record::EntryName;
 use session_core::store::{ApplyOutcome, Change, SessionId};
+use tokio::sync::oneshot::error::TryRecvError;
 
 use super::support::{NOW, create, frames, give, link, replica, talk};
-use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Presence, Replica};
+use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Presence, Replica, ReplicaError};
 use crate::wire::{LOCKS, Message, Protocol, VERSION};
 
 /// Creates linked replicas, and a session that all have.
@@ -72,13 +73,22 @@ fn value(at: &Replica, id: SessionId) -> Option<&str> {
 }
 
 fn queue(at: &mut Replica, now: Now, id: SessionId, change: Change) -> Pending<ApplyOutcome> {
+    try_queue(at, now, id, change).unwrap()
+}
+
+fn try_queue(
+    at: &mut Replica,
+    now: Now,
+    id: SessionId,
+    change: Change,
+) -> Result<Pending<ApplyOutcome>, ReplicaError> {
     let intent = Intent::of_change(id, &change);
     assert!(at.must_wait(now, intent));
 
     let write = move |replica: &mut Replica, now, effects: &mut Effects| {
         replica.apply(now, id, &change, LookedUp::Yes, effects)
     };
-    at.queue(now, intent, write, &mut Effects::new()).unwrap()
+    at.queue(now, intent, write, &mut Effects::new())
 }
 
 fn guarded(at: &mut Replica, now: Now, id: SessionId, value: &str) -> Pending<ApplyOutcome> {
@@ -228,6 +238,65 @@ fn a_node_whose_vote_was_not_used_cannot_confirm() {
     // Only now does `z` hear of the request, and finds its vote granted at the release.
     talk(&mut x, &mut z);
     assert!(!has_won(overruled), "both writes are confirmed");
+}
+
+#[test]
+fn a_full_queue_refuses_writes_until_it_has_room_again() {
+    let ([mut x, mut y], id) = cluster();
+    y.options.max_queued = 2;
+
+    for _ in 0..2 {
+        let _holder = guarded(&mut x, NOW, id, "1");
+        pass(&mut x, &mut y);
+        let _conditional = guarded(&mut y, NOW, id, "2");
+        let plain = queue(&mut y, NOW, id, set("3"));
+
+        let refused = try_queue(&mut y, NOW, id, set("4"));
+        assert!(matches!(refused, Err(ReplicaError::QueueFull)));
+        talk(&mut x, &mut y);
+        assert!(has_won(plain));
+    }
+}
+
+/// Lets a node write with the votes of all others. Its release has not left yet.
+fn write_unconfirmed(
+    at: &mut Replica,
+    voters: &mut [Replica],
+    id: SessionId,
+) -> Pending<ApplyOutcome> {
+    let write = guarded(at, NOW, id, "1");
+    for voter in voters {
+        pass(at, voter);
+        pass(voter, at);
+    }
+    assert_eq!(value(at, id), Some("1"));
+    write
+}
+
+#[test]
+fn a_write_whose_confirmation_is_lost_fails_as_soon_as_the_link_is_back() {
+    let ([mut x, mut y], id) = cluster();
+    let mut write = write_unconfirmed(&mut x, std::slice::from_mut(&mut y), id);
+
+    x.unlinked(y.me(), &mut Effects::new());
+    tick(&mut x, 0);
+    assert_eq!(write.confirmed.try_recv(), Err(TryRecvError::Empty));
+
+    link(&mut x, &mut y);
+    tick(&mut x, 0);
+    assert_eq!(write.confirmed.try_recv(), Err(TryRecvError::Closed));
+}
+
+#[test]
+fn one_lost_confirmation_of_two_fails_no_write() {
+    let ([mut x, mut voters @ ..], id) = cluster::<3>();
+    let write = write_unconfirmed(&mut x, &mut voters, id);
+
+    let [y, z] = &mut voters;
+    link(&mut x, y);
+    tick(&mut x, 0);
+    talk(&mut x, z);
+    assert!(has_won(write));
 }
 
 #[test]

@@ -50,6 +50,7 @@ impl<H: Host> ReplicaStore<H> {
             | ReplicaError::Unavailable
             | ReplicaError::Unsure
             | ReplicaError::NoLock
+            | ReplicaError::QueueFull
             | ReplicaError::NoQuorum
             | ReplicaError::Retired => StoreError::new(NAME, ErrorKind::Unavailable),
             ReplicaError::TooLarge(reason) => StoreError::too_large(NAME, reason),
