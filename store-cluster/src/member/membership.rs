@@ -194,7 +194,12 @@ impl Membership {
     fn warn_if_still_down(&self, peer: &Peer) {
         let presence = self.roster.lock().presence(peer);
         if presence == Presence::Down {
-            tracing::warn!(?peer, ?presence, "node state changed");
+            tracing::warn!(
+                ?peer,
+                ?presence,
+                "a node is down or unreachable: restart it or repair the network, or run \
+                 `sessions forget NAME` if it is gone for good"
+            );
         }
     }
 
@@ -295,7 +300,7 @@ impl Membership {
             tracing::warn!(
                 size,
                 "the cluster is large: every node stores all sessions and applies all writes, so \
-                 more nodes add no capacity"
+                 more nodes add no capacity. Use fewer nodes, or a store with a server"
             );
         }
 

@@ -147,7 +147,11 @@ impl Seeds {
                 if let Some(error) = &problem
                     && problem != *logged
                 {
-                    tracing::warn!(%name, %error, "failed to resolve a seed");
+                    tracing::warn!(
+                        %name,
+                        %error,
+                        "failed to resolve a seed: check its name and the DNS"
+                    );
                 }
                 *logged = problem;
 

@@ -167,7 +167,11 @@ impl Node {
     pub(super) fn start_alone(&self, replica: &mut Replica, now: Now, effects: &mut Effects) {
         if !self.seeds.are_only(self.mesh.local.peer.addr) {
             self.started_alone.store(true, Ordering::Relaxed);
-            tracing::warn!(seeds = %self.seeds, "found no node with sessions: started an empty cluster");
+            tracing::warn!(
+                seeds = %self.seeds,
+                "found no node with sessions: started an empty cluster. If other nodes are \
+                 running, check the seeds and the network"
+            );
         }
 
         if self.seeds.may_grow() && self.start.expected.is_none() {

@@ -96,12 +96,12 @@ impl Node {
         let mut warnings = Vec::new();
         if self.is_isolated() {
             let warning = "this node receives changes from no other node, and may serve sessions \
-                that have ended";
+                that have ended: check its network, including the MTU";
             warnings.push(warning.to_owned());
         }
         if self.clock_jump().is_some() {
             let warning = "this node's clock has jumped ahead: expired sessions are not deleted \
-                until all nodes' clocks agree";
+                until all nodes' clocks agree. Synchronise the clocks";
             warnings.push(warning.to_owned());
         }
 
@@ -129,7 +129,8 @@ impl Node {
         let warning = |(peer, presence): (&Peer, Presence)| {
             let member = replica.members.get(&Incarnation(peer.incarnation));
             let problem = if roster.is_long_lost(peer) {
-                "has been unreachable for more than a minute"
+                "has been unreachable for more than a minute: restart it or repair the network, or \
+                 forget it if it is gone for good"
             } else if !member?.is_stalled() {
                 return None;
             } else if presence == Presence::Up {
