@@ -91,11 +91,8 @@ impl Servers {
             let session = open(&server, &cookie);
             async move { session.take(NUMBER).await.unwrap() }
         };
-        self.race(self.0.len(), take)
-            .await
-            .iter()
-            .flatten()
-            .eq(&[1])
+        let taken = self.race(self.0.len(), take).await;
+        taken.iter().flatten().eq(&[1])
     }
 
     async fn is_link_spent_once(&self, user: &User) -> bool {
@@ -110,12 +107,8 @@ impl Servers {
                 }
             }
         };
-        self.race(self.0.len(), spend)
-            .await
-            .iter()
-            .flatten()
-            .count()
-            == 1
+        let spent = self.race(self.0.len(), spend).await;
+        spent.iter().flatten().count() == 1
     }
 
     async fn is_limit_kept(&self, user: &User) -> bool {
@@ -128,12 +121,8 @@ impl Servers {
                 }
             }
         };
-        self.race(self.0.len(), sign_in)
-            .await
-            .iter()
-            .flatten()
-            .count()
-            == 1
+        let admitted = self.race(self.0.len(), sign_in).await;
+        admitted.iter().flatten().count() == 1
     }
 
     async fn do_five_guesses_pass(&self, user: &User) -> bool {

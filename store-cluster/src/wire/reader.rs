@@ -145,13 +145,13 @@ impl<'a> Reader<'a> {
         (0..len).map(pair).collect()
     }
 
-    /// Reads a stamp, whose time is encoded as the difference from the previous one.
     pub(crate) fn incarnations(&mut self) -> Result<BTreeSet<Incarnation>, WireError> {
         (0..self.len()?)
             .map(|_| self.fixed().map(Incarnation))
             .collect()
     }
 
+    /// Reads a stamp, whose time is encoded as the difference from the previous one.
     pub(crate) fn stamp(&mut self) -> Result<Stamp, WireError> {
         // Zigzag encoding: the lowest bit is the sign.
         let zigzag = self.number()?;

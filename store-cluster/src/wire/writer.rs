@@ -72,7 +72,6 @@ impl Writer {
         }
     }
 
-    /// Writes a stamp, with its time as the difference from the previous one.
     pub(crate) fn incarnations(&mut self, incarnations: &BTreeSet<Incarnation>) {
         self.len(incarnations.len());
         for incarnation in incarnations {
@@ -80,6 +79,7 @@ impl Writer {
         }
     }
 
+    /// Writes a stamp, with its time as the difference from the previous one.
     pub(crate) fn stamp(&mut self, stamp: Stamp) {
         let delta = stamp.time.wrapping_sub(self.last);
         self.last = stamp.time;

@@ -43,7 +43,7 @@ async fn increment(session: SessionHandle) -> Result<u64, SessionError> {
     session.update(NUMBER, next).await
 }
 
-/// What the callers of one race share.
+/// The state that the callers of one race share.
 #[derive(Default)]
 struct Race<T> {
     outcomes: Mutex<T>,
@@ -93,7 +93,9 @@ impl World {
         let race = Arc::<Race<Carts>>::default();
 
         for machine in self.members.clone() {
-            let (race, token, mut rng) = (Arc::clone(&race), token.clone(), self.rng.fork());
+            let race = Arc::clone(&race);
+            let token = token.clone();
+            let mut rng = self.rng.fork();
             self.spawn(machine, |sessions| async move {
                 while race.goes_on(&mut rng).await {
                     let cart = open(&sessions, &token).take(NUMBER).await.unwrap();
@@ -102,7 +104,9 @@ impl World {
             });
         }
 
-        let (inserting, own_token, mut rng) = (Arc::clone(&race), token.clone(), self.rng.fork());
+        let inserting = Arc::clone(&race);
+        let own_token = token.clone();
+        let mut rng = self.rng.fork();
         self.spawn(0, |sessions| async move {
             let id = open(&sessions, &own_token).id().await.unwrap().unwrap();
             let mut cart = 0_u64;
@@ -131,7 +135,9 @@ impl World {
     }
 
     fn keep_incrementing(&mut self, machine: usize, token: &str, race: &Arc<Race<Counter>>) {
-        let (race, token, mut rng) = (Arc::clone(race), token.to_owned(), self.rng.fork());
+        let race = Arc::clone(race);
+        let token = token.to_owned();
+        let mut rng = self.rng.fork();
         self.spawn(machine, |sessions| async move {
             while race.goes_on(&mut rng).await {
                 let value = increment(open(&sessions, &token)).await;
@@ -318,9 +324,8 @@ fn a_burst_fails_no_update_while_round_trips_take_nearly_the_timeout_and_nodes_j
     assert!(world.wait_until(60, |world| world.is_serving(2) && world.is_serving(3)));
 }
 
-#[test]
-#[ignore = "it is in a higher tier: cargo xtask test"]
-fn a_node_that_hangs_with_the_lock_fails_no_write_of_the_others() {
+/// Starts three nodes, of which the last hangs with the lock of a session. Returns its cookie, too.
+fn with_hanging_holder() -> (World, String) {
     let mut world = World::new(0, false);
     world.start_cluster(3).unwrap();
     let token = world.new_visitor(0);
@@ -332,7 +337,47 @@ fn a_node_that_hangs_with_the_lock_fails_no_write_of_the_others() {
     world.step(LATENCY);
     world.suspend(2);
     world.step(LATENCY);
+    (world, token)
+}
 
+#[test]
+#[ignore = "it is in a higher tier: cargo xtask test"]
+fn a_node_that_hangs_with_the_lock_delays_no_sign_out() {
+    let (mut world, token) = with_hanging_holder();
+    world.spawn(0, |sessions| {
+        let session = open(&sessions, &token);
+        async move { drop(session.sign_out().await) }
+    });
+    world.pass(5 * LATENCY);
+
+    let id = world.request(1, |sessions| {
+        let session = open(&sessions, &token);
+        async move { session.id().await.unwrap() }
+    });
+    assert_eq!(id, None);
+}
+
+#[test]
+#[ignore = "it is in a higher tier: cargo xtask test"]
+fn a_node_that_hangs_with_the_lock_fails_no_plain_write() {
+    let (mut world, token) = with_hanging_holder();
+    let began = world.now();
+    world.request(0, |sessions| {
+        let session = open(&sessions, &token);
+        async move {
+            session.insert(NUMBER, &7).await.unwrap();
+            session.save().await.unwrap();
+        }
+    });
+
+    assert!(world.now() - began > 1_000, "nobody held the lock");
+    assert_eq!(world.increment(1, &token).unwrap(), 8);
+}
+
+#[test]
+#[ignore = "it is in a higher tier: cargo xtask test"]
+fn a_node_that_hangs_with_the_lock_fails_no_update() {
+    let (mut world, token) = with_hanging_holder();
     let began = world.now();
     assert_eq!(world.increment(0, &token).unwrap(), 1);
     assert!(world.now() - began > 1_000, "nobody held the lock");

@@ -1,4 +1,4 @@
-//! What the others say about a node that they cannot reach, and about its sessions.
+//! The others' reports about a node that they cannot reach, and about its sessions.
 
 use futures_util::FutureExt;
 use session_core::store::Status;
