@@ -1,7 +1,8 @@
 //! Calls of the application's [`Users`](crate::Users).
 //!
 //! A hook that has *moved* to another task lacks its caller's task-locals, so it may find nobody,
-//! or another tenant's user. Its results change no session, and its first task loads again.
+//! or another tenant's user. Its results change no session, and its first task loads again. The
+//! hooks of a request that goes on after a disconnect count as moved, too.
 
 use std::any::{TypeId, type_name};
 use std::collections::BTreeSet;
@@ -16,6 +17,7 @@ use tokio::task;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::log::TARGET;
+use crate::session::request::finish::is_finishing;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::state::Checked;
 use crate::session::sessions::Sessions;
@@ -98,7 +100,7 @@ impl SessionHandle {
     }
 
     pub(crate) fn hook_has_moved(&self) -> bool {
-        self.state(|state| state.users.moved_from.is_some())
+        is_finishing() || self.state(|state| state.users.moved_from.is_some())
     }
 
     /// Forgets what the hook has found since it left the current task, if it has.
