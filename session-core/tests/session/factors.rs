@@ -289,7 +289,7 @@ async fn a_single_sign_on_without_its_time_is_not_recent() {
     let (world, _) = World::with_users();
     let provider: Settings = |it| it.provider(ProviderSession::new("idp", Some("1"), None));
     let any_origin: Settings = SignIn::from_any_origin;
-    let with_password: Settings = |it| it.from_any_origin().factor("pwd");
+    let with_factor: Settings = |it| it.from_any_origin().factor("sso");
 
     let form = Presented::nothing;
     let foreign_form = || form().with_origin(RequestOrigin::Foreign, "");
@@ -301,7 +301,9 @@ async fn a_single_sign_on_without_its_time_is_not_recent() {
         (foreign_form(), any_origin, false),
         (redirect(), any_origin, false),
         (form(), any_origin, true),
-        (foreign_form(), with_password, true),
+        (foreign_form(), with_factor, false),
+        (redirect(), with_factor, false),
+        (form(), with_factor, true),
     ] {
         let session = world.sessions.open(request);
         let sign_in = session.sign_in_as(&User::new("alice"));
