@@ -26,13 +26,16 @@ use crate::id::SessionId;
 use crate::session::clock::Arrival;
 use crate::session::error::SessionError;
 use crate::session::observe::event::{EndCause, EventKind};
+use crate::session::observe::log::TARGET;
 use crate::session::presented::{Bearer, BearerKind, Presented};
 use crate::session::sessions::{CorruptPolicy, ReusePolicy, Sessions};
 use crate::session::stored::gate::{Credential, Refusal};
 use crate::session::stored::generation::Generation;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
+use crate::session::stored::reserved;
 use crate::store::record::{REMEMBERED, Record};
+use crate::store::throttle::Throttle;
 use crate::store::{Ended, ErrorKind, Freshness, StoreError};
 use crate::time::Timestamp;
 use crate::token::SessionToken;
@@ -347,6 +350,10 @@ impl Sessions {
         let loaded = self.load_usable(token.id, freshness, cookie, Some(presented));
         let error = match loaded.await {
             Ok(loaded) => {
+                if let Loaded::Refused(Refusal::Unknown, record) = &loaded {
+                    self.warn_if_of_other_site(record, presented);
+                }
+
                 // The store's time is an estimate. With its upper bound, a request counts as having
                 // arrived before its session ended only if it certainly did.
                 let arrived_at = self.shared.clock.latest(arrived_at);
@@ -362,6 +369,26 @@ impl Sessions {
             ErrorKind::Uncertain => Ok(TokenCheck::Uncertain),
             _ if self.starts_anew_after(&error) => Ok(TokenCheck::Unknown),
             _ => Err(error),
+        }
+    }
+
+    /// Explains the refusal of another site's cookie, which may be signing everybody out. Any user
+    /// of that site can cause this, so only once a minute.
+    fn warn_if_of_other_site(&self, record: &Record, presented: &Presented) {
+        static LOG: Throttle<Timestamp> = Throttle::new(1, Duration::from_secs(60));
+
+        if let Some(began_on) = reserved::other_site(record, presented)
+            && let Some(skipped) = LOG.admit(self.now())
+        {
+            tracing::warn!(
+                target: TARGET,
+                began_on,
+                site = presented.site.as_deref(),
+                skipped,
+                "rejected the cookie of a session that began on a site with another host. If your \
+                 users are being signed out, give all servers the former host in SITE_URL, or let \
+                 the hosts share their sessions with `CookieOptions::with_domain`"
+            );
         }
     }
 
