@@ -55,15 +55,6 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "earlier edits are saved to the session that another user's first factor ends",
-        is_slow: false,
-        applies: |pair, _| {
-            pair.client == Client::Alice
-                && pair.handle == Handle::Edited
-                && pair.has(&["update", "update_async"], &["require_second_factor"])
-        },
-    },
-    Exception {
         name: "`change_password` signs out a session that its request begins meanwhile",
         is_slow: false,
         applies: |pair, _| {

@@ -21,7 +21,7 @@ use test_example::Tier;
 use tokio::time::{sleep, timeout};
 
 use calls::{CALLS, COMMIT, Call, NOTHING, Returned};
-use exceptions::EXCEPTIONS;
+use exceptions::{EXCEPTIONS, Exception};
 use scene::{Client, Effects, Handle, Scene};
 
 /// The sample has one of this many pairs. It is a prime, so every call has its turn.
@@ -84,6 +84,29 @@ async fn concurrent_calls_end_as_one_of_their_orders() {
 
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
     assert!(!is_complete || needless.is_empty(), "{needless:?}");
+}
+
+/// The first factor passes on the request's edits, but not those that the other call has saved.
+#[tokio::test(start_paused = true)]
+async fn no_call_loses_earlier_edits_to_the_first_factor_of_another_user() {
+    let is_first_factor = |call: &Call| call.name == "require_second_factor";
+    let is_wanted = |pair: &Pair| {
+        pair.client == Client::Alice
+            && pair.handle == Handle::Edited
+            && pair.calls.iter().any(is_first_factor)
+    };
+
+    let mut wrong = Vec::new();
+    for pair in pairs().into_iter().filter(is_wanted) {
+        for (overlap, fault) in Box::pin(pair.faults()).await {
+            let covers = |exception: &Exception| exception.covers(&pair, overlap, &fault);
+            if !EXCEPTIONS.iter().any(covers) {
+                let names = pair.calls.map(|call| call.name);
+                wrong.push(format!("{names:?} {overlap:?}: {fault:?}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
 fn pairs() -> Vec<Pair> {
