@@ -67,7 +67,11 @@ impl Transport {
             }
             // Our cookie has the same name, path and domain, and so replaces it.
             Err(InvalidCookie::FormerIsPresent) => {}
-            Err(error) => tracing::warn!(%error, "failed to remove the legacy cookie"),
+            Err(error) => tracing::warn!(
+                %error,
+                "failed to remove the legacy cookie: correct the name, path or domain that you \
+                 pass to `with_adoption` or `adopting`"
+            ),
         }
     }
 }

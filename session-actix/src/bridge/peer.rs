@@ -59,7 +59,10 @@ macro_rules! version {
                     Ok(state) => Ok(state.as_ref().map(entries_of)),
                     // No later attempt can read it, so it must not be taken for an outage.
                     Err($peer::storage::LoadError::Deserialization(_)) => {
-                        tracing::warn!("failed to decode an actix-session session");
+                        tracing::warn!(
+                            "an actix-session session was not adopted, because its store cannot \
+                             decode it: use the version of that store that wrote it"
+                        );
                         Ok(None)
                     }
                     Err(error) => Err(error.into()),

@@ -185,7 +185,8 @@ fn only_removals(after: Entries, mirror: &Mirror) -> Entries {
     let before = mirror.snapshot();
     if has_inserts(&before, &after) {
         tracing::warn!(
-            "values inserted into the session were discarded because a middleware returned `Err`"
+            "values inserted into the session were discarded because a middleware returned `Err`: \
+             to store them, return an error response instead"
         );
     }
 

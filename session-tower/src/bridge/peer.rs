@@ -96,7 +96,10 @@ macro_rules! version {
                     let record = match self.load(&id).await {
                         // No later attempt can read it, so it must not be taken for an outage.
                         Err(Error::Decode(_)) => {
-                            tracing::warn!("failed to decode a tower-sessions session");
+                            tracing::warn!(
+                                "a tower-sessions session was not adopted, because its store \
+                                 cannot decode it: use the version of that store that wrote it"
+                            );
                             None
                         }
                         loaded => loaded?,
