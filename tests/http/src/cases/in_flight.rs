@@ -213,7 +213,8 @@ async fn a_change_of_password_goes_on_when_its_client_goes_away(given: Given) {
     world.signed_in("alice").await;
     let laptop = world.signed_in("alice").await;
 
-    let (db, request) = (world.db.clone(), with(post("/"), &laptop));
+    let db = world.db.clone();
+    let request = with(post("/"), &laptop);
     play_without_client(&world, request, async move |session, client| {
         let save = async {
             client.disconnect().await;

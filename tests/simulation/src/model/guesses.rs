@@ -63,7 +63,7 @@ pub(crate) struct Guesses {
 }
 
 impl Model<'_> {
-    /// Whether a count has reached its limit.
+    /// Returns whether a count has reached its limit.
     pub(crate) fn is_used_up(&self, count: Count) -> Truth {
         if self.now.earliest < self.guesses.in_doubt_until {
             return Truth::Maybe;
@@ -76,7 +76,7 @@ impl Model<'_> {
         self.unless_overlapping(last.unwrap_or(Truth::No))
     }
 
-    /// Whether an attempt may time out, because it waits for one that has not been reported.
+    /// Returns `true` if an attempt may time out, because it waits for an unreported one.
     pub(crate) fn may_wait_for(&self, count: Count) -> bool {
         let is_open =
             |guess: &Guess| guess.count == count && guess.lease.is_ahead(self.now) != Truth::No;
@@ -95,9 +95,10 @@ impl Model<'_> {
         let doubt = !self.unless_overlapping(counted);
         end.advance(End::at(self.now, "a refusal"), doubt);
 
-        let lease = match is_reported {
-            true => End::at(self.now, "its report"),
-            false => End::after(self.now, LEASE, "its lease"),
+        let lease = if is_reported {
+            End::at(self.now, "its report")
+        } else {
+            End::after(self.now, LEASE, "its lease")
         };
         self.guesses.all.push(Guess {
             count,
@@ -109,7 +110,8 @@ impl Model<'_> {
 
     /// Records a right password, which clears the client's reported failures if that `happens`.
     pub(crate) fn forgive(&mut self, by: (User, u8), happens: Truth) {
-        let (now, happens) = (self.now, self.unless_overlapping(happens));
+        let now = self.now;
+        let happens = self.unless_overlapping(happens);
         let is_password = |guess: &&mut Guess| !matches!(guess.count, Count::Codes(..));
 
         for guess in self.guesses.all.iter_mut().filter(is_password) {
@@ -123,7 +125,8 @@ impl Model<'_> {
 
     /// Records a call of `clear_attempts`, if that `happens`.
     pub(crate) fn clear_attempts(&mut self, user: User, happens: Truth) {
-        let (now, happens) = (self.now, self.unless_overlapping(happens));
+        let now = self.now;
+        let happens = self.unless_overlapping(happens);
         for guess in &mut self.guesses.all {
             if matches!(guess.count, Count::Pair(of, _) | Count::Account(of) if of == user) {
                 guess.end.advance(End::at(now, "a reset"), happens);

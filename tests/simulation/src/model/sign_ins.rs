@@ -328,7 +328,7 @@ impl Model<'_> {
         Ok(())
     }
 
-    /// Whether somebody other than `user` is signed in to a session, or has begun to sign in.
+    /// Returns whether somebody other than `user` is signed in to a session, or has begun to.
     pub(crate) fn is_of_another(&self, s: SessionNo, user: User) -> Truth {
         let session = &self.sessions[s];
         let has_other_user =

@@ -190,9 +190,12 @@ pub(super) async fn probe(server: &Server) -> Checked {
     Ok(())
 }
 
-/// Whether a deployment removes a key or a store, or lets two servers create in different stores.
+/// Returns `true` if a deployment removes a key or a store, or lets two servers create in different
+/// stores.
 fn may_lose_counts(from: Settings, to: Settings) -> bool {
-    let (from, to) = (from.storage, to.storage);
+    let from = from.storage;
+    let to = to.storage;
+
     let removes_key = from.keys.is_changing() && !to.keys.is_changing();
     removes_key || (from.stores != to.stores && to.stores != Stores::Draining)
 }
