@@ -7,11 +7,11 @@ use sqlx::{AnyPool, SqlSafeStr};
 
 pub const SQLITE: &[&str] = &[
     include_str!("sqlite/1_accounts.sql"),
-    include_str!("sqlite/2_drop_attempts.sql"),
+    include_str!("sqlite/2_empty_attempts.sql"),
 ];
 pub const POSTGRES: &[&str] = &[
     include_str!("postgres/1_accounts.sql"),
-    include_str!("postgres/2_drop_attempts.sql"),
+    include_str!("postgres/2_empty_attempts.sql"),
 ];
 
 /// Applies the files that are new. On PostgreSQL, servers that start together take turns.

@@ -22,6 +22,14 @@ async fn a_migration_runs_once_and_the_previous_version_keeps_working() {
 }
 
 #[tokio::test]
+async fn the_previous_version_can_still_count_its_attempts() {
+    let (site, _) = Accounts::start().await;
+
+    let count = "INSERT INTO attempts (kind, email, client) VALUES ('password', 'a@b.c', '::1')";
+    assert_eq!(site.execute(count).await, 1);
+}
+
+#[tokio::test]
 async fn of_two_simultaneous_new_passwords_one_is_saved() {
     let (site, _) = Accounts::start().await;
     let alice = site.db.by_email(ALICE).await.unwrap().unwrap();

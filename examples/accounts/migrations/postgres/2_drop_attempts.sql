@@ -1,2 +1,0 @@
--- The session store counts attempts.
-DROP TABLE attempts;
