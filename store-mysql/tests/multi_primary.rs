@@ -42,7 +42,11 @@ async fn cluster() -> ([MySqlServer; 3], Vec<MySqlStore>) {
 
 async fn connect(node: &MySqlServer, timeout: Duration) -> MySqlStore {
     let builder = MySqlStore::builder(node.url().replace("root", "app"));
-    builder.timeout(timeout).connect().await.unwrap()
+    let builder = builder.timeout(timeout);
+
+    // On a busy machine, a healthy node can miss a short timeout.
+    let connected = after_outage(async || builder.clone().connect().await);
+    connected.await.unwrap()
 }
 
 async fn run(node: &MySqlServer, statements: &'static str) {
@@ -74,7 +78,7 @@ async fn no_sign_out_is_undone_while_a_node_is_killed_and_rejoins() {
     let (mut nodes, stores) = cluster().await;
     let on_victim = connect(&nodes[2], SHORT).await;
     let alice = fresh_subject();
-    let device = user(&on_victim, &alice).await;
+    let device = user(&stores[2], &alice).await;
     let [before, during, kept] = [
         visitor(&stores[2]).await,
         visitor(&stores[2]).await,
@@ -82,6 +86,9 @@ async fn no_sign_out_is_undone_while_a_node_is_killed_and_rejoins() {
     ];
 
     end(&stores[2], before).await;
+    let has_answered = async || stays_ended(&on_victim, before).await;
+    eventually("it has a connection to lose", has_answered).await;
+
     nodes[2].kill();
     end(&stores[0], during).await;
     assert_eq!(stores[1].revoke(&alice, None).await.unwrap(), [device]);
