@@ -38,8 +38,8 @@ tests![
     a_lookup_that_outlasts_the_timeout_is_finished_once_for_all,
 ];
 
-/// The numbers of the password that is handed out next, and of the valid one. After each change
-/// one caller gets the old password, as if it had asked a moment too early.
+/// The numbers of the password that is handed out next, and of the valid one. After a change,
+/// one caller may get the old password, as if it had asked a moment too early.
 #[derive(Clone, Default)]
 struct Vault(Arc<Mutex<(u32, u32)>>);
 
@@ -97,10 +97,13 @@ async fn behind_pgbouncer() {
     let server = PostgresServer::start(&["fsync=off"]);
     let users = tempfile::NamedTempFile::new().unwrap();
     fs::set_permissions(&users, Permissions::from_mode(0o644)).unwrap();
+    let writes = AtomicUsize::new(0);
     let write = |password: &str| {
+        // PgBouncer skips a file that has kept its size and the second of its last change.
+        let padding = "\n".repeat(writes.fetch_add(1, Ordering::SeqCst));
         fs::write(
             &users,
-            format!("\"admin\" \"admin\"\n\"app\" \"{password}\"\n"),
+            format!("\"admin\" \"admin\"\n\"app\" \"{password}\"\n{padding}"),
         )
         .unwrap();
     };
@@ -171,9 +174,16 @@ async fn rotate<S: SessionStore>(
     let (proxy, vault) = (Proxy::start(port).await, Vault::default());
     set("secret0".to_owned()).await;
     let sessions = Sessions::new(open(proxy.port(), vault.clone()).await);
+    let visits = AtomicUsize::new(0);
+
     let changing = async {
         for number in 1..=changes {
             let mut passwords = vault.0.lock().await;
+            // A visit may really have asked a moment too early, and a store retries only once.
+            if visits.load(Ordering::SeqCst) > 0 {
+                passwords.0 = number;
+            }
+
             set(format!("secret{number}")).await;
             passwords.1 = number;
             drop(passwords);
@@ -186,7 +196,9 @@ async fn rotate<S: SessionStore>(
     };
     let load = ["alice", "bob"].map(async |name| {
         loop {
+            visits.fetch_add(1, Ordering::SeqCst);
             visit(&sessions, name).await;
+            visits.fetch_sub(1, Ordering::SeqCst);
             sleep(Duration::from_millis(200)).await;
         }
     });
