@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use session_core::adapter::{HandlerOutcome, SessionToken};
-use session_core::store::record::SessionSecret;
+use session_core::store::record::{SecretHash, SessionSecret};
 use session_core::store::{NewRecord, Scan, SessionId, SessionStore, Shard, Sharding, Subject};
 use session_core::{Sessions, Timeouts, TokenFormat, Verdict};
 use store_memory::MemoryStore;
@@ -173,4 +173,16 @@ fn a_new_record_has_no_subject_until_it_is_signed_in() {
     let new = NewRecord::new(SessionSecret::generate().hash(), Timeouts::default());
     let record = new.begin(None, session_core::Timestamp::from_millis(1));
     assert_eq!((record.subject(), record.authenticated_at()), (None, None));
+}
+
+#[test]
+fn hashes_that_differ_in_any_one_byte_are_not_equal() {
+    let hash = SessionSecret::generate().hash();
+    assert_eq!(hash, SecretHash::from_bytes(*hash.as_bytes()));
+
+    for position in 0..32 {
+        let mut bytes = *hash.as_bytes();
+        bytes[position] ^= 1;
+        assert_ne!(hash, SecretHash::from_bytes(bytes), "byte {position}");
+    }
 }
