@@ -37,8 +37,8 @@ pub struct Bench {
 #[command(name = "cargo xtask bench")]
 struct Options {
     /// The part to measure, such as memory, redis/load, postgres/write/2KB/64, http,
-    /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes,
-    /// growth, waiters or http/overload; everything but the last three by default
+    /// http/process, http/network/redis, http/sign-in, http/distance, cluster, cluster/writes,
+    /// tokens, bytes, growth, waiters or http/overload; everything but the last three by default
     #[arg(default_value = "")]
     filter: String,
     /// Runs a short version, for a first impression. The benchmark `waiters` has no short form
@@ -57,7 +57,7 @@ struct Options {
     /// The number of workers of each site on actix-web
     #[arg(long, default_value = "2")]
     workers: NonZeroUsize,
-    /// The size of each session's data, for http/network and http/distance
+    /// The size of each session's data, for http/network, http/sign-in and http/distance
     #[arg(long, default_value_t = 200)]
     bytes: usize,
     /// The folder for the tables (Markdown), the charts (SVG) and the results (JSON)

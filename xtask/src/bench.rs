@@ -15,9 +15,9 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(60 * 60);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// The measurements to make: memory, redis/load, postgres/write/2KB/64, sqlite, http,
-    /// http/process, http/network/redis, http/distance, cluster, cluster/writes, tokens, bytes,
-    /// growth, waiters, http/overload; without it everything but the last three. A part can list
-    /// several: redis,postgres/load
+    /// http/process, http/network/redis, http/sign-in, http/distance, cluster, cluster/writes,
+    /// tokens, bytes, growth, waiters, http/overload; without it everything but the last three. A
+    /// part can list several: redis,postgres/load
     filter: Option<String>,
     /// A short form, for a look. The benchmark `waiters` has no short form
     #[arg(long)]
@@ -35,7 +35,7 @@ pub(crate) struct Options {
     /// The number of workers of each site on actix-web; two without it
     #[arg(long)]
     workers: Option<u64>,
-    /// The size of each session's data, for http/network and http/distance; 200 without it
+    /// The size of the sessions of http/network, http/sign-in and http/distance; 200 without it
     #[arg(long)]
     bytes: Option<u64>,
 }

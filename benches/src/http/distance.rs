@@ -12,7 +12,7 @@ use super::browser::Browser;
 use super::client::{Client as _, Http1};
 use super::delay::delayed;
 use super::network::serve;
-use super::{HTTP, HttpLength, Site, SiteSetup, Tier, concurrent, quiet};
+use super::{HTTP, HttpLength, Site, SiteSetup, Tier, User, concurrent, quiet};
 use crate::group::Filter;
 use crate::statistics::{median, shown, turns};
 use crate::stopwatch::Stopwatch;
@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_secs(61);
 pub(super) const REFERENCE: &str = "tower-sessions";
 
 /// The columns of the tables.
-const PAGES: [&str; 17] = [
+const PAGES: [&str; 18] = [
     "read",
     "read after a pause",
     "first write",
@@ -42,6 +42,7 @@ const PAGES: [&str; 17] = [
     "sign-in, no cart",
     "first page, no cart",
     "sign-in, no cart, with a limit",
+    "sign-in, no cart, with a limit and a new bucket",
     "sign-out",
     "sign out others",
     "token refresh",
@@ -305,7 +306,11 @@ async fn visit(
         get("sign-in, no cart", sign_in).await;
         get("first page, no cart", page).await;
         if site.role == Role::Ours {
-            get("sign-in, no cart, with a limit", "/visit/limited").await;
+            // A limit has so many buckets that a new user's is unlikely to exist yet.
+            let limited = format!("/visit/limited/{}", User::next().id);
+            get("sign-in, no cart, with a limit and a new bucket", &limited).await;
+            get("", "/user/end").await;
+            get("sign-in, no cart, with a limit", &limited).await;
         }
     }
 }

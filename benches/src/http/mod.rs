@@ -18,6 +18,7 @@ mod network;
 pub(crate) mod overload;
 mod quiet;
 mod raw_redis;
+mod sign_in;
 mod svg;
 mod table;
 mod user;
@@ -305,6 +306,7 @@ pub(crate) async fn measure(
     };
 
     let mut rows = network::measure(sites, filter, &setup, length, seed).await;
+    rows.extend(sign_in::measure(sites, filter, &setup, length, seed).await);
     if filter.chooses(&[HTTP, "process"]) {
         // Instructions are always counted for this size.
         let setup = SiteSetup {

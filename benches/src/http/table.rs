@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use super::browser::Shape;
-use super::{ROUTES, SiteRow, Tier};
+use super::{ROUTES, SiteRow, Tier, sign_in};
 use crate::statistics::{median, percentile, shown};
 use crate::subject::Role;
 use crate::table::table;
@@ -12,7 +12,7 @@ use crate::table::table;
 pub(crate) fn tables(title: &str, rows: &[SiteRow]) -> String {
     let (in_process, network): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.is_in_process());
     let mut text = in_process_table(&in_process);
-    for route in ROUTES {
+    for route in ROUTES.into_iter().chain(sign_in::ROUTES) {
         let rows = network.iter().copied().filter(|row| row.route == route);
         text += &network_table(&format!("{title}, `{route}`"), &rows.collect::<Vec<_>>());
     }
