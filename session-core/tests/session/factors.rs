@@ -289,7 +289,7 @@ async fn a_single_sign_on_without_its_time_is_not_recent() {
     let (world, _) = World::with_users();
     let provider: Settings = |it| it.provider(ProviderSession::new("idp", Some("1"), None));
     let any_origin: Settings = SignIn::from_any_origin;
-    let with_factor: Settings = |it| it.from_any_origin().factor("sso");
+    let with_factor: Settings = |sign_in| sign_in.from_any_origin().factor("sso");
 
     let form = Presented::nothing;
     let foreign_form = || form().with_origin(RequestOrigin::Foreign, "");

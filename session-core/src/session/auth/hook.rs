@@ -19,7 +19,7 @@ use crate::session::error::SessionError;
 use crate::session::observe::log::TARGET;
 use crate::session::request::finish::is_finishing;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::Checked;
+use crate::session::request::loaded_users::Checked;
 use crate::session::sessions::Sessions;
 use crate::session::users::{AnyUsers, BoxError, User};
 

@@ -9,7 +9,7 @@
 
 use crate::session::error::SessionError;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::Checked;
+use crate::session::request::loaded_users::Checked;
 use crate::session::request::verdict::{Resolution, Status, Verdict};
 use crate::session::stored::gate::Credential;
 use crate::session::stored::live::Live;

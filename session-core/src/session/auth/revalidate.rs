@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::hook::Tracked;
 use crate::session::presented::Presented;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::state::Checked;
+use crate::session::request::loaded_users::Checked;
 use crate::session::request::watch::POLL_INTERVAL;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;

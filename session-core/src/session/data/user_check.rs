@@ -39,7 +39,7 @@ use crate::session::auth::hook::Tracked;
 use crate::session::presented::Presented;
 use crate::session::request::handle::SessionHandle;
 use crate::session::request::lazy::Lazy;
-use crate::session::request::state::Checked;
+use crate::session::request::loaded_users::Checked;
 use crate::session::request::watch::{CallCounter, POLL_INTERVAL, UserCheck, UserFinding};
 use crate::session::stored::live::Live;
 use crate::session::uncancellable::Takeover::{self, Cancel, Finish};

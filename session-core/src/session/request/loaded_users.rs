@@ -1,0 +1,56 @@
+//! The users that a request has loaded, and the result of checking its session against them.
+
+use std::collections::BTreeMap;
+
+use tokio::task;
+use tokio::time::Instant;
+
+use crate::id::SessionId;
+use crate::name::Subject;
+use crate::session::error::SessionError;
+use crate::session::users::User;
+
+/// The results of the application's hook, `Users::load`, in one request.
+#[derive(Debug, Default)]
+pub(crate) struct LoadedUsers {
+    /// `Ok(None)` if the application has no such user. Boxed, because the map allocates for eleven.
+    pub(crate) by_id: BTreeMap<Subject, Box<Result<Option<User>, SessionError>>>,
+    /// The time of the last call.
+    pub(crate) loaded_at: Option<Instant>,
+    /// The session that was checked against these users, and the result.
+    pub(crate) checked: Option<(SessionId, Checked)>,
+    /// The task in which the hook began, if it went on in another: see `auth/hook.rs`.
+    pub(crate) moved_from: Option<TaskId>,
+}
+
+/// `None` inside `block_on`.
+type TaskId = Option<task::Id>;
+
+impl LoadedUsers {
+    pub(crate) fn has_left_this_task(&self) -> bool {
+        self.moved_from.is_some_and(|id| id == task::try_id())
+    }
+
+    /// Forgets the users, and a check that has passed. A refusal holds for the whole request.
+    pub(crate) fn forget(&mut self) {
+        self.by_id.clear();
+        self.checked
+            .take_if(|(_, checked)| *checked == Checked::Valid);
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Option<&Result<Option<User>, SessionError>> {
+        self.by_id.get(id).map(Box::as_ref)
+    }
+
+    pub(crate) fn insert(&mut self, id: &Subject, loaded: Result<Option<User>, SessionError>) {
+        self.by_id.insert(id.clone(), Box::new(loaded));
+    }
+}
+
+/// The result of checking a session's owner and impersonated user against the hook.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Checked {
+    Valid,
+    Ended,
+    ImpersonatedUserGone,
+}
