@@ -45,6 +45,31 @@ async fn a_replaced_cookie_still_signs_out_and_its_session_is_replaced_by_a_sign
     }
 }
 
+/// The write begins a visitor's session, which must not take the sign-out in place of the user's.
+#[tokio::test]
+async fn a_replaced_cookie_still_signs_out_after_a_write() {
+    for is_same_request in [true, false] {
+        let world = World::new();
+        let mut phone = world.signed_in("alice").await;
+        let mut owner = world.signed_in("alice").await;
+        let mut thief = owner.clone();
+        world.renew(&mut thief).await;
+        assert_eq!(world.who(&mut thief).await.as_deref(), Some("alice"));
+        world.pass(120);
+
+        let mut session = world.request(&owner);
+        session.update("visits", |_| 1).await.unwrap();
+        if !is_same_request {
+            world.answer(&session, &mut owner).await;
+            session = world.request(&owner);
+        }
+        session.sign_out().await.unwrap();
+
+        assert_eq!(world.who(&mut thief).await, None, "{is_same_request}");
+        assert_eq!(world.who(&mut phone).await.as_deref(), Some("alice"));
+    }
+}
+
 /// Of two who share a cookie, whoever signs out all others first is the one who stays; the other
 /// cannot turn it round.
 #[tokio::test]

@@ -157,7 +157,7 @@ impl Step {
 
         if let Some(leaving) = leaving {
             *self = Self::End(leaving.without_entries());
-            sessions.end_with_impersonator(&leaving).await?;
+            sessions.end_signed_out(&leaving).await?;
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ pub(crate) struct Session {
     pub(crate) claims: Option<Claims>,
     /// The session that ends when this one's cookie comes back.
     pub(crate) replaces: Option<SessionNo>,
-    /// A session whose old cookie the browser had. A sign-in from this one may end it.
+    /// A session whose old cookie the browser had. A sign-in or a sign-out here may end it.
     pub(crate) outlives: Option<SessionNo>,
     /// Set once it is certain that a credential has come back.
     pub(crate) is_presented: bool,
