@@ -65,6 +65,11 @@ pub(crate) struct Guesses {
 impl Model<'_> {
     /// Returns whether a count has reached its limit.
     pub(crate) fn is_used_up(&self, count: Count) -> Truth {
+        self.lacks_room(count, 1)
+    }
+
+    /// Returns whether a count has no room for this number of attempts.
+    fn lacks_room(&self, count: Count, attempts: usize) -> Truth {
         if self.now.earliest < self.guesses.in_doubt_until {
             return Truth::Maybe;
         }
@@ -72,15 +77,16 @@ impl Model<'_> {
         let guesses = self.guesses.all.iter().filter(|guess| guess.count == count);
         let mut counted = Vec::from_iter(guesses.map(|guess| guess.end.is_ahead(self.now)));
         counted.sort();
-        let last = counted.into_iter().rev().nth(count.max() - 1);
+        let last = counted.into_iter().rev().nth(count.max() - attempts);
         self.unless_overlapping(last.unwrap_or(Truth::No))
     }
 
-    /// Returns `true` if an attempt may time out, because it waits for an unreported one.
-    pub(crate) fn may_wait_for(&self, count: Count) -> bool {
+    /// Returns `true` if one of some simultaneous `attempts` may time out, because it waits for an
+    /// unreported one.
+    pub(crate) fn may_wait_for(&self, count: Count, attempts: usize) -> bool {
         let is_open =
             |guess: &Guess| guess.count == count && guess.lease.is_ahead(self.now) != Truth::No;
-        self.is_used_up(count) != Truth::No && self.guesses.all.iter().any(is_open)
+        self.lacks_room(count, attempts) != Truth::No && self.guesses.all.iter().any(is_open)
     }
 
     /// Records a failed attempt, if it is `counted`.

@@ -29,8 +29,12 @@ impl Player<'_> {
             self,
             "client {client} tries a password of {user}: {guess:?}"
         );
-        let counts = counts(user, client);
-        self.model.is_troubled |= counts.iter().any(|count| self.model.may_wait_for(*count));
+        let attempts = match guess {
+            Guess::WrongTwice(_) => 2,
+            _ => 1,
+        };
+        let may_wait = |count| self.model.may_wait_for(count, attempts);
+        self.model.is_troubled |= counts(user, client).into_iter().any(may_wait);
 
         let mut replies = Vec::new();
         if let Guess::WrongTwice(seed) = guess {

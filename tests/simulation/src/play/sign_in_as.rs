@@ -158,7 +158,7 @@ impl Player<'_> {
             Ok(user)
         };
         let codes = Count::Codes(attempt.login.user(), attempt.password);
-        self.model.is_troubled |= self.model.may_wait_for(codes);
+        self.model.is_troubled |= self.model.may_wait_for(codes, 1);
         let reply = self.request(attempt.device, Route::Post, handler).await?;
         let has_failed = self.world.network.has_failed();
         if let Some(pending) = &mut self.client(attempt.device).pending {
