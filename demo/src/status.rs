@@ -21,17 +21,14 @@ pub(crate) async fn healthz(State(app): State<App>) -> Response {
     "ready\n".into_response()
 }
 
-/// Returns the metrics in the format that Prometheus reads.
+/// Returns the metrics in the text format of Prometheus, which a browser also displays.
 pub(crate) async fn metrics(State(app): State<App>) -> impl IntoResponse {
-    const TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    const TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
     app.sessions().update_metrics().await;
     if let Some(left) = app.left() {
         gauge!("session_store_left").set(left);
     }
-    (
-        [(header::CONTENT_TYPE, TYPE)],
-        open_metrics(&recorder::install().render()),
-    )
+    ([(header::CONTENT_TYPE, TYPE)], recorder::install().render())
 }
 
 /// Counts responses by method, route and status. The route is the router's pattern, never the path,
@@ -57,17 +54,4 @@ pub(crate) async fn count(request: Request, next: Next) -> Response {
     counter!("http_requests_total", "method" => method, "route" => route, "status" => status)
         .increment(1);
     response
-}
-
-/// Turns Prometheus' older format into OpenMetrics: the family of a count is named without its
-/// ending, and there is an end.
-fn open_metrics(text: &str) -> String {
-    let lines = text.lines().filter(|line| !line.is_empty()).map(|line| {
-        if line.starts_with('#') {
-            line.replacen("_total ", " ", 1) + "\n"
-        } else {
-            format!("{line}\n")
-        }
-    });
-    lines.chain(["# EOF\n".to_owned()]).collect()
 }
