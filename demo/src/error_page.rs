@@ -39,13 +39,14 @@ pub(crate) async fn as_page(request: Request, next: Next) -> Response {
         return Response::from_parts(parts, Body::from(bytes));
     };
 
-    let detail = match minutes_to_wait(&parts) {
-        Some(1) => "Please wait a minute, then try again".to_owned(),
-        Some(minutes) => format!("Please wait {minutes} minutes, then try again"),
-        None => shown.detail,
+    let text = match minutes_to_wait(&parts) {
+        Some(1) => Some("Please wait a minute, then try again.".to_owned()),
+        Some(minutes) => Some(format!("Please wait {minutes} minutes, then try again.")),
+        None if shown.detail.is_empty() => None,
+        None => Some(format!("Details: {}.", shown.detail)),
     };
 
-    let page = pages::error(parts.status, &shown.title, &detail);
+    let page = pages::error(parts.status, &shown.title, text.as_deref());
     parts.headers.remove(header::CONTENT_LENGTH);
     parts.headers.insert(
         header::CONTENT_TYPE,

@@ -39,7 +39,7 @@ pub(crate) fn render(
 }
 
 /// Renders an error page, without the panel and without using the session.
-pub(crate) fn error(status: StatusCode, title: &str, detail: &str) -> Markup {
+pub(crate) fn error(status: StatusCode, title: &str, text: Option<&str>) -> Markup {
     let body = html! {
         (header(None))
         div.columns {
@@ -49,8 +49,8 @@ pub(crate) fn error(status: StatusCode, title: &str, detail: &str) -> Markup {
                     h1 { (title) }
                     @if let Some(warning) = dropped_cookie::warning() {
                         p.alert role="alert" { (warning) }
-                    } @else if !detail.is_empty() {
-                        p.lead { "Details: " (detail) "." }
+                    } @else if let Some(text) = text {
+                        p.lead { (text) }
                     }
                     @if status == StatusCode::CONFLICT {
                         p { "If you clicked twice, one of the clicks went through." }

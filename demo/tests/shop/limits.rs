@@ -172,6 +172,6 @@ async fn all_ways_to_sign_in_share_ten_wrong_passwords() {
     let refused = client.submit("/sign-in", form).await;
     assert_eq!(refused.status(), StatusCode::TOO_MANY_REQUESTS);
     let page = refused.text().await.unwrap();
-    assert!(page.contains("Please wait 10 minutes"), "{page}");
+    assert!(page.contains(">Please wait 10 minutes"), "{page}");
     server.signed_in("bob").await;
 }
