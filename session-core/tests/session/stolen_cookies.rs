@@ -70,6 +70,26 @@ async fn a_replaced_cookie_still_signs_out_after_a_write() {
     }
 }
 
+#[tokio::test]
+async fn a_sign_out_finds_the_thief_behind_two_sessions_of_a_visitor() {
+    let world = World::new();
+    let mut owner = world.signed_in("alice").await;
+    let mut thief = owner.clone();
+    world.renew(&mut thief).await;
+    assert_eq!(world.who(&mut thief).await.as_deref(), Some("alice"));
+
+    world.pass(120);
+    world.write(&mut owner, "visits", 1).await;
+
+    // The response to this renewal is lost, so the next write begins another session.
+    world.renew(&mut owner.clone()).await;
+    world.pass(120);
+    world.write(&mut owner, "visits", 1).await;
+
+    world.sign_out(&mut owner).await;
+    assert_eq!(world.who(&mut thief).await, None);
+}
+
 /// Of two who share a cookie, whoever signs out all others first is the one who stays; the other
 /// cannot turn it round.
 #[tokio::test]
