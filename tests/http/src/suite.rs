@@ -20,6 +20,9 @@ use crate::world::Given;
 /// The timeout of a case: a guard against hangs.
 const LIMIT: Duration = Duration::from_secs(120);
 
+/// The case that a server does not support if it lets every handler run on without its client.
+const DROPS_REQUESTS: &str = "of_a_request_whose_client_went_away_nothing_is_committed";
+
 /// Serves the small application until it is dropped.
 pub(crate) type Serve =
     Arc<dyn Fn(TcpListener, Site) -> BoxFuture<'static, io::Result<()>> + Send + Sync>;
@@ -89,6 +92,7 @@ where
                 place,
                 // Every case runs once with the hook, and once without unless it needs it.
                 has_users: matches!(place, Place::Redis),
+                drops_requests: !unsupported.contains(&DROPS_REQUESTS),
             };
             let runtime = Arc::clone(&runtime);
             trials.push(Trial::test(name, move || run(&runtime, &case, given)));

@@ -133,13 +133,21 @@ async fn a_sign_in_goes_on_when_its_client_goes_away(given: Given) {
 }
 
 /// Lets a handler make its client close the connection.
-struct Client(oneshot::Sender<()>);
+struct Client {
+    leave: oneshot::Sender<()>,
+    is_request_dropped: bool,
+}
 
 impl Client {
     /// Returns once the server has dropped the request, and another task has taken it over.
     async fn disconnect(self) {
         let task = tokio::task::try_id();
-        self.0.send(()).unwrap();
+        self.leave.send(()).unwrap();
+
+        // Such a server shows nothing to wait for. It only gets the time to notice.
+        if !self.is_request_dropped {
+            return tokio::time::sleep(Duration::from_millis(200)).await;
+        }
         while tokio::task::try_id() == task {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -154,17 +162,22 @@ async fn play_without_client<F>(
 ) where
     F: Future<Output = Result<(), SessionError>> + Send + 'static,
 {
-    let (disconnect, disconnected) = oneshot::channel();
+    let (leave, has_left) = oneshot::channel();
+    let client = Client {
+        leave,
+        is_request_dropped: world.drops_requests,
+    };
+
     let (finish, finished) = oneshot::channel();
     let response = world.play(request, async move |session| {
-        let result = handler(session, Client(disconnect)).await;
+        let result = handler(session, client).await;
         finish.send(result).unwrap();
         StatusCode::OK
     });
 
     tokio::select! {
         _ = response => unreachable!("the handler waits for its client to leave"),
-        _ = disconnected => {}
+        _ = has_left => {}
     }
     finished.await.expect("a handler that finishes").unwrap();
 }
