@@ -117,6 +117,37 @@ mod on_poem {
         super::check_sign_in(world, address).await;
         super::check_return_to(address).await;
     }
+
+    #[tokio::test]
+    async fn a_handler_that_has_taken_a_value_goes_on_when_its_request_is_dropped() {
+        let (orders, mut placed) = tokio::sync::mpsc::unbounded_channel();
+        let checkout = poem::endpoint::make(move |request: Request| {
+            let orders = orders.clone();
+            async move {
+                let session: &SessionHandle = request.data().unwrap();
+                session.insert("cart", &1).await.unwrap();
+                session.save().await.unwrap();
+                let cart: Option<u32> = session.take("cart").await.unwrap();
+
+                orders.send(None).unwrap();
+                tokio::task::yield_now().await;
+                orders.send(cart).unwrap();
+            }
+        });
+
+        let world = World::default();
+        let transport = Arc::new(Transport::for_site(&world.site));
+        let request = Request::builder().uri_str("/").finish();
+        tokio::select! {
+            biased;
+            _ = placed.recv() => {}
+            _ = with_session(checkout, request, world.sessions.clone(), transport) => {
+                panic!("the request was not dropped")
+            }
+        }
+
+        assert_eq!(placed.recv().await, Some(Some(1)));
+    }
 }
 
 mod on_rocket {

@@ -4,14 +4,27 @@ use std::{iter::empty, panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt;
 use poem::{Body, Endpoint, Request, Response, ResponseParts};
+use session_core::adapter::{DroppedRequest, RequestFuture, SessionSlot};
 use session_core::{BoxError, Client, SessionHandle, Sessions};
 use session_http::{HandlerError, Inside, Problem, RequestHead, Transport};
 
 async fn with_session(
+    next: impl Endpoint + 'static,
+    request: Request,
+    sessions: Sessions,
+    transport: Arc<Transport>,
+) -> poem::Result<Response> {
+    // Over HTTP/2, Poem drops a cancelled request. One that has used something up has to finish.
+    let respond = |slot| Box::pin(respond(next, request, sessions, transport, slot));
+    RequestFuture::new(respond, DroppedRequest::spawn).await
+}
+
+async fn respond(
     next: impl Endpoint,
     mut request: Request,
     sessions: Sessions,
     transport: Arc<Transport>,
+    slot: SessionSlot,
 ) -> poem::Result<Response> {
     let peer = request.remote_addr().as_socket_addr().map(|peer| peer.ip());
     let uri = request.original_uri();
@@ -23,6 +36,7 @@ async fn with_session(
     };
     let client = Client::new(peer, None);
     let (exchange, session) = transport.open(sessions.for_client(client), head, empty());
+    slot.fill(&session);
 
     // If a middleware around this one has the same session, it commits it.
     if let Some(outer) = request.data::<Arc<Transport>>()
