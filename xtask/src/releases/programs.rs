@@ -14,10 +14,7 @@ use crate::{files, process, programs, suites};
 
 /// The files that a deliberate break keeps from compiling, each with a phrase of the changelog's
 /// step for it. Empty this list after a release.
-const EXCUSED: &[(&str, &str)] = &[
-    ("docs/topics/tokens.md", "allow_lost_responses"),
-    ("examples/accounts/main.rs", "a bare `Timeouts::new`"),
-];
+const EXCUSED: &[(&str, &str)] = &[];
 
 /// The file in which a release lists its pages that have code.
 const PAGES: &str = "examples/tests/docs.rs";
