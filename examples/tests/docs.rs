@@ -156,8 +156,12 @@ fn the_page_on_outages_shows_the_limit_that_is_tested() {
 #[test]
 fn the_page_on_tenants_shows_the_code_that_is_tested() {
     let unindented = |code: &str| code.lines().map(str::trim).collect::<String>();
-    let tested =
-        unindented(include_str!("../tenants.rs")) + &unindented(include_str!("tenancy.rs"));
+    let files = [
+        include_str!("../tenants.rs"),
+        include_str!("tenancy.rs"),
+        include_str!("user_loads.rs"),
+    ];
+    let tested = unindented(&files.concat());
 
     let page = include_str!("../../docs/topics/tenants.md");
     assert_ne!(code_blocks(page, "rust").count(), 0);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use session_core::{BoxError, Subject, Users};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// A row of [`Db`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,14 +40,35 @@ impl User {
 #[derive(Clone, Debug, Default)]
 pub struct Db(Arc<Mutex<Table>>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Table {
+    pool: Arc<Semaphore>,
     changed: BTreeMap<String, User>,
     loads: usize,
     is_down: bool,
 }
 
+impl Default for Table {
+    fn default() -> Self {
+        Self {
+            pool: Arc::new(Semaphore::new(Db::CONNECTIONS)),
+            changed: BTreeMap::new(),
+            loads: 0,
+            is_down: false,
+        }
+    }
+}
+
 impl Db {
+    /// The size of its pool.
+    pub const CONNECTIONS: usize = 10;
+
+    /// Waits for a connection of the pool, as each load does.
+    pub async fn connection(&self) -> Option<OwnedSemaphorePermit> {
+        let pool = Arc::clone(&self.0.lock().pool);
+        pool.acquire_owned().await.ok()
+    }
+
     /// Changes a row, and returns it.
     pub fn change(&self, name: &str, change: impl FnOnce(&mut User)) -> User {
         let mut table = self.0.lock();
@@ -81,6 +103,8 @@ impl Users for Db {
     type User = User;
 
     async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        let _connection = self.connection().await;
+
         let mut table = self.0.lock();
         table.loads += 1;
         if table.is_down {

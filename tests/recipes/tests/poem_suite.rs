@@ -5,7 +5,6 @@ use std::process::ExitCode;
 use bytes::Bytes;
 use poem::listener::TcpAcceptor;
 use poem::middleware::{Compression, Cors, SetHeader, Tracing};
-use poem::web::Data;
 use poem::{EndpointExt, Route, Server, handler};
 use test_http::Site;
 use test_recipes::suite::{self, Call, Output};
@@ -74,15 +73,12 @@ fn with_neighbours(routes: impl Endpoint + 'static) -> impl Endpoint {
 }
 
 #[handler]
-async fn inside(
-    site: Data<&Site>,
-    session: Data<&SessionHandle>,
-    request: &Request,
-) -> poem::Result<Response> {
+async fn inside(site: Data<&Site>, request: &Request) -> poem::Result<Response> {
+    let Session(session) = Session::from_request_without_body(request).await?;
     let call = Call {
         site: &site,
         request: copy(request, Bytes::new()),
-        session: session.clone(),
+        session,
         credential: request.data().cloned().flatten(),
     };
     let stream = match call.respond().await.map_err(fail)? {

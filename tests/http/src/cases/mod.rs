@@ -29,6 +29,7 @@ mod site;
 mod streams;
 mod tokens;
 mod transient;
+mod user_loads;
 mod users;
 mod wire;
 
@@ -51,6 +52,7 @@ pub(crate) fn all() -> Vec<Case> {
         return_to::cases(),
         scripts::cases(),
         users::cases(),
+        user_loads::cases(),
         attempts::cases(),
         forms::cases(),
         browsers::cases(),

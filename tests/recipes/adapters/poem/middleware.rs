@@ -3,7 +3,8 @@
 use std::{iter::empty, panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt;
-use poem::{Body, Endpoint, Request, Response, ResponseParts};
+use poem::web::Data;
+use poem::{Body, Endpoint, FromRequest, Request, RequestBody, Response, ResponseParts};
 use session_core::adapter::{DroppedRequest, RequestFuture, SessionSlot};
 use session_core::{BoxError, Client, SessionHandle, Sessions};
 use session_http::{HandlerError, Inside, Problem, RequestHead, Transport};
@@ -66,6 +67,18 @@ async fn respond(
     let replacement = exchange.finish(&session, &mut head, false).await;
     let body = replacement.map_or(body, Body::from);
     Ok(to_poem(http::Response::from_parts(head, body)))
+}
+
+struct Session(SessionHandle);
+
+impl<'a> FromRequest<'a> for Session {
+    async fn from_request(request: &'a Request, body: &mut RequestBody) -> poem::Result<Self> {
+        let Data(session) = Data::<&SessionHandle>::from_request(request, body).await?;
+
+        // Before the handler can take the database connection that `Users` needs.
+        session.load_ahead().await;
+        Ok(Self(session.clone()))
+    }
 }
 
 /// Gives a session's error its status, such as 503. Any other error is logged, and is a 500.

@@ -1,6 +1,6 @@
 // A sign-in on Poem. Put it in one module with `middleware.rs`, and your own `Db` and `User`.
 
-use poem::web::{Data, Form, Redirect};
+use poem::web::{Form, Redirect};
 use poem::{EndpointExt, Route, get, handler, post};
 use session_http::{Site, return_path};
 
@@ -14,7 +14,7 @@ struct Login {
 
 #[handler]
 async fn sign_in(
-    session: Data<&SessionHandle>,
+    Session(session): Session,
     db: Data<&Db>,
     login: Form<Login>,
 ) -> poem::Result<Redirect> {
@@ -29,13 +29,13 @@ async fn sign_in(
 }
 
 #[handler]
-async fn sign_out(session: Data<&SessionHandle>) -> poem::Result<Redirect> {
+async fn sign_out(Session(session): Session) -> poem::Result<Redirect> {
     session.sign_out().await.map_err(fail)?;
     Ok(Redirect::see_other("/"))
 }
 
 #[handler]
-async fn me(session: Data<&SessionHandle>) -> poem::Result<String> {
+async fn me(Session(session): Session) -> poem::Result<String> {
     let user: Option<User> = session.user().await.map_err(fail)?;
     Ok(user.ok_or_else(|| fail(Problem::NOT_SIGNED_IN))?.name)
 }

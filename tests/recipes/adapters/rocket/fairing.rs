@@ -107,10 +107,13 @@ impl<'r> request::FromRequest<'r> for Session {
     type Error = &'static str;
 
     async fn from_request(request: &'r Request<'_>) -> request::Outcome<Self, Self::Error> {
-        match opened(request) {
-            Some(opened) => request::Outcome::Success(Self(opened.session.clone())),
-            None => request::Outcome::Error((Status::InternalServerError, "no SessionFairing")),
-        }
+        let Some(opened) = opened(request) else {
+            return request::Outcome::Error((Status::InternalServerError, "no SessionFairing"));
+        };
+
+        // Before the handler can take the database connection that `Users` needs.
+        opened.session.load_ahead().await;
+        request::Outcome::Success(Self(opened.session.clone()))
     }
 }
 

@@ -82,6 +82,12 @@ impl Context {
         session: SessionHandle,
         tokens: Tokens,
     ) -> Result<Body, Rejection> {
+        // A page that shows or writes entries does so within a transaction.
+        let _connection = match page {
+            Page::Of(action) if action.uses_entries() => Some(self.database.connection().await),
+            _ => None,
+        };
+
         let mut body = Body::default();
         match page {
             Page::Of(action @ (Action::Read | Action::Poll)) => {

@@ -191,6 +191,10 @@ impl Action {
         matches!(self, Self::Write | Self::FillCart)
     }
 
+    const fn uses_entries(self) -> bool {
+        self.writes() || matches!(self, Self::Read | Self::ViewCart | Self::Poll)
+    }
+
     /// Returns `true` if a browser is redirected afterwards.
     const fn is_form(self) -> bool {
         !self.reads() && !self.writes()

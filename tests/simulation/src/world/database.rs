@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use session_core::{BoxError, Subject, Users};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Hold;
 use crate::moves::{Edit, User};
 use crate::story::Point;
+
+/// The size of the pool, which `Users` shares with the handlers.
+const CONNECTIONS: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Row {
@@ -37,6 +41,7 @@ pub(crate) struct Database(Arc<Mutex<State>>);
 
 struct State {
     rows: [Row; 2],
+    pool: Arc<Semaphore>,
     is_down: bool,
     has_failed: bool,
 }
@@ -45,9 +50,15 @@ impl Database {
     pub(super) fn new() -> Self {
         Self(Arc::new(Mutex::new(State {
             rows: User::ALL.map(Row::new),
+            pool: Arc::new(Semaphore::new(CONNECTIONS)),
             is_down: false,
             has_failed: false,
         })))
+    }
+
+    pub(crate) async fn connection(&self) -> OwnedSemaphorePermit {
+        let pool = Arc::clone(&self.0.lock().pool);
+        pool.acquire_owned().await.unwrap()
     }
 
     pub(crate) fn row(&self, user: User) -> Row {
@@ -87,6 +98,8 @@ impl Users for Hook {
     async fn load(&self, id: &Subject) -> Result<Option<Row>, BoxError> {
         let Self(database, hold) = self;
         hold.pass(Point::Call).await;
+        let _connection = database.connection().await;
+
         let mut state = database.0.lock();
         if state.is_down {
             state.has_failed = true;

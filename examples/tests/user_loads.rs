@@ -1,0 +1,399 @@
+//! `Users::load` beside an application's own pool and task-locals, on axum and on actix-web.
+
+use std::time::Duration;
+
+use actix_web::HttpMessage as _;
+use actix_web::dev::Service as _;
+use axum::body::{Body, to_bytes};
+use futures_util::FutureExt as _;
+use futures_util::future::{LocalBoxFuture, join_all};
+use serde_json::Value;
+use session_core::{BoxError, LinkPurpose, SessionHandle, Sessions, Subject, Users};
+use session_token::{Secret, Tokens};
+use session_tower::{Rejection, Site};
+use sqlx::SqlitePool;
+use sqlx::sqlite::SqlitePoolOptions;
+use store_memory::MemoryStore;
+use test_support::log::Log;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+use tower::ServiceExt as _;
+
+use crate::KEY;
+
+const SITE: &str = "https://example.com";
+const MINUTE: Duration = Duration::from_secs(60);
+const RESET: LinkPurpose<User> = LinkPurpose::new("reset", MINUTE, |user| &user.0);
+
+tokio::task_local! {
+    /// Set by a middleware outside the session layer.
+    static TENANT: String;
+    /// Set by a handler, for a `load` that looks for its tenant in an entry.
+    static SESSION: SessionHandle;
+}
+
+#[derive(Clone)]
+struct User(String);
+
+/// Implements `Users` with this `load`.
+macro_rules! users {
+    ($name:ident, $load:item) => {
+        impl Users for $name {
+            type User = User;
+
+            $load
+
+            fn id(user: &User) -> String {
+                user.0.clone()
+            }
+
+            fn stamp(_: &User) -> impl AsRef<[u8]> {
+                "the same hash"
+            }
+        }
+    };
+}
+
+struct Pooled(SqlitePool);
+
+users!(
+    Pooled,
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        let query = sqlx::query_scalar("SELECT ?").bind(id.as_str());
+        Ok(query.fetch_optional(&self.0).await?.map(User))
+    }
+);
+
+/// A table with row-level security: a query sees only the users of the task's tenant.
+async fn find(id: &Subject) -> Result<Option<User>, BoxError> {
+    sleep(Duration::from_millis(5)).await;
+
+    let is_visible = TENANT.try_with(|tenant| id.as_str().starts_with(&format!("{tenant}/")));
+    Ok((is_visible == Ok(true)).then(|| User(id.as_str().to_owned())))
+}
+
+struct CarriesTenant;
+
+users!(
+    CarriesTenant,
+    fn load(&self, id: &Subject) -> impl Future<Output = Result<Option<User>, BoxError>> + Send {
+        let tenant = TENANT.try_with(Clone::clone);
+        // Without a tenant, this fails. `None` would sign the user out.
+        async move { TENANT.scope(tenant?, find(id)).await }
+    }
+);
+
+struct LosesTenant;
+
+users!(
+    LosesTenant,
+    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
+        find(id).await
+    }
+);
+
+struct ReadsEntry;
+
+users!(
+    ReadsEntry,
+    fn load(&self, id: &Subject) -> impl Future<Output = Result<Option<User>, BoxError>> + Send {
+        let session = SESSION.try_with(Clone::clone);
+        async move {
+            let _tenant: Option<String> = session?.get("tenant").await?;
+            Ok(Some(User(id.as_str().to_owned())))
+        }
+    }
+);
+
+/// The state of the handlers, which are the same in both frameworks.
+#[derive(Clone)]
+struct State {
+    tokens: Tokens,
+    pool: Option<SqlitePool>,
+    /// Takes the user whom a socket sees after each minute.
+    seen: mpsc::Sender<Option<String>>,
+}
+
+impl State {
+    async fn handle(self, page: String, session: SessionHandle) -> Result<String, Rejection> {
+        let alice = User("acme/alice".to_owned());
+
+        match page.as_str() {
+            "sign-in" => {
+                let sign_in = session.sign_in_as(&alice).into_future();
+                SESSION.scope(session.clone(), sign_in).await?;
+            }
+            "order" => self.in_transaction(session.insert("n", &1)).await?,
+            "spawned" => {
+                let subject = tokio::spawn(async move { session.subject().await });
+                return Ok(subject.await.unwrap()?.unwrap_or_default());
+            }
+            "socket" => {
+                let socket = self.socket(session);
+                tokio::spawn(TENANT.scope(TENANT.get(), socket));
+            }
+            "link" => {
+                let link = session.sessions().issue_link(RESET, &alice).await?;
+                return Ok(session.spend_link(RESET, &link).await?.0);
+            }
+            "grant" => {
+                let phone = self.tokens.new_session();
+                phone.sign_in_as(&alice).await?;
+                let grant = self.tokens.issue(&phone).await?;
+                return Ok(serde_json::to_string(&grant).unwrap());
+            }
+            _ => unreachable!("{page}"),
+        }
+        Ok(String::new())
+    }
+
+    async fn in_transaction<T>(&self, work: impl Future<Output = T>) -> T {
+        let transaction = self.pool.as_ref().unwrap().begin().await.unwrap();
+        sleep(Duration::from_millis(20)).await;
+        let output = work.await;
+        transaction.commit().await.unwrap();
+        output
+    }
+
+    async fn socket(self, session: SessionHandle) {
+        let talk = async {
+            loop {
+                sleep(MINUTE).await;
+                let user = session.user::<User>().await.unwrap();
+                let _ = self.seen.send(user.map(|user| user.0)).await;
+            }
+        };
+
+        tokio::select! {
+            () = session.ended() => drop(self.seen.send(None).await),
+            () = talk => {}
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Framework {
+    Axum,
+    Actix,
+}
+
+const FRAMEWORKS: [Framework; 2] = [Framework::Axum, Framework::Actix];
+
+type Serve = Box<dyn Fn(http::Request<String>) -> LocalBoxFuture<'static, Reply>>;
+
+struct Reply {
+    status: u16,
+    cookies: Vec<String>,
+    body: String,
+}
+
+fn axum(state: State) -> Serve {
+    use axum::extract::Path;
+    use axum::routing::post;
+    use session_tower::{Session, SessionLayer, SessionRejection, bridge::Bridge, tokens};
+
+    let sessions = state.tokens.sessions().clone();
+    let layer = SessionLayer::for_site(sessions, &Site::new(SITE).unwrap());
+    let layer = layer.with_tokens(state.tokens.clone());
+
+    let page = async |state: axum::Extension<State>, Path(page), session: Session| {
+        let body = state.0.handle(page, session.0).await;
+        body.map_err(SessionRejection::from)
+    };
+    let bridged = async |state: axum::Extension<State>, session: tower_sessions_core::Session| {
+        state.in_transaction(session.insert("n", 1)).await.unwrap();
+    };
+    let router = axum::Router::new()
+        .route("/{page}", post(page))
+        .route("/refresh", post(tokens::refresh))
+        .layer(layer.clone())
+        .route("/bridged", post(bridged).route_layer(Bridge::new(layer)))
+        .layer(axum::Extension(state));
+
+    Box::new(move |request| {
+        let response = router.clone().oneshot(request.map(Body::from));
+        Box::pin(async move {
+            let (head, body) = response.await.unwrap().into_parts();
+            let cookies = head.headers.get_all("set-cookie").iter();
+            Reply {
+                status: head.status.as_u16(),
+                cookies: cookies.map(|value| text(value.as_bytes())).collect(),
+                body: text(&to_bytes(body, usize::MAX).await.unwrap()),
+            }
+        })
+    })
+}
+
+async fn actix(state: State) -> Serve {
+    use actix_web::test::{TestRequest, init_service, read_body};
+    use actix_web::web::{Path, ReqData, post, resource, scope};
+    use session_actix::{Session, SessionMiddleware, SessionRejection, bridge::Bridge, tokens};
+
+    let sessions = state.tokens.sessions().clone();
+    let layer = SessionMiddleware::for_site(sessions, &Site::new(SITE).unwrap());
+    let layer = layer.with_tokens(state.tokens.clone());
+
+    let page = async |state: ReqData<State>, page: Path<String>, session: Session| {
+        let body = state.into_inner().handle(page.into_inner(), session.0);
+        body.await.map_err(SessionRejection::from)
+    };
+    let bridged = async |state: ReqData<State>, session: actix_session::Session| {
+        let insert = async { session.insert("n", 1) };
+        state.in_transaction(insert).await.unwrap();
+        ""
+    };
+    let bridge = Bridge::new(layer.clone());
+    let own = scope("")
+        .route("/refresh", post().to(tokens::refresh))
+        .route("/{page}", post().to(page))
+        .wrap(layer);
+    let app = actix_web::App::new().service(resource("/bridged").to(bridged).wrap(bridge));
+    let service = init_service(app.service(own)).await;
+
+    Box::new(move |request| {
+        let mut sent = TestRequest::post().uri(request.uri().path());
+        for (name, value) in request.headers() {
+            sent = sent.append_header((name.as_str(), value.as_bytes()));
+        }
+        let sent = sent.set_payload(request.into_body()).to_request();
+        sent.extensions_mut().insert(state.clone());
+
+        let response = service.call(sent);
+        Box::pin(async move {
+            let response = response.await.unwrap();
+            let cookies = response.headers().get_all("set-cookie");
+            Reply {
+                status: response.status().as_u16(),
+                cookies: cookies.map(|value| text(value.as_bytes())).collect(),
+                body: text(&read_body(response).await),
+            }
+        })
+    })
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+/// An application, and Alice's browser.
+struct App {
+    serve: Serve,
+    sessions: Sessions,
+    seen: mpsc::Receiver<Option<String>>,
+    cookie: String,
+}
+
+impl App {
+    async fn start(framework: Framework, users: impl Users, pool: Option<SqlitePool>) -> Self {
+        let sessions = Sessions::builder(MemoryStore::new()).users(users).build();
+        let tokens = Tokens::builder(sessions.clone(), SITE, Secret::parse(KEY).unwrap());
+        let (sender, seen) = mpsc::channel(1);
+        let state = State {
+            tokens: tokens.build().unwrap(),
+            pool,
+            seen: sender,
+        };
+
+        let serve = match framework {
+            Framework::Axum => axum(state),
+            Framework::Actix => actix(state).await,
+        };
+        Self {
+            serve,
+            sessions,
+            seen,
+            cookie: String::new(),
+        }
+    }
+
+    async fn post(&self, tenant: &str, path: &str, form: &str) -> Reply {
+        let request = http::Request::post(path)
+            .header("host", "example.com")
+            .header("sec-fetch-site", "same-origin")
+            .header("cookie", &self.cookie)
+            .body(form.to_owned());
+
+        let response = async { (self.serve)(request.unwrap()).await };
+        TENANT
+            .scope(tenant.to_owned(), response.boxed_local())
+            .await
+    }
+
+    async fn sign_in(&mut self) -> Reply {
+        let reply = self.post("acme", "/sign-in", "").await;
+        let cookies = reply.cookies.iter();
+        let pairs: Vec<_> = cookies.filter_map(|text| text.split(';').next()).collect();
+        self.cookie = pairs.join("; ");
+        reply
+    }
+}
+
+#[tokio::test]
+async fn handlers_that_fill_the_pool_with_transactions_are_served() {
+    for framework in FRAMEWORKS {
+        let pool = SqlitePoolOptions::new().max_connections(10);
+        let pool = pool.connect("sqlite::memory:").await.unwrap();
+        let mut app = App::start(framework, Pooled(pool.clone()), Some(pool)).await;
+        assert_eq!(app.sign_in().await.status, 200);
+
+        for path in ["/order", "/bridged"] {
+            let replies = join_all([(); 50].map(|()| app.post("acme", path, ""))).await;
+            let statuses: Vec<_> = replies.iter().map(|reply| reply.status).collect();
+            assert_eq!(statuses, [200; 50], "{framework:?} {path}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_plain_fn_carries_the_tenant_into_every_load() {
+    for framework in FRAMEWORKS {
+        let mut app = App::start(framework, CarriesTenant, None).await;
+        assert_eq!(app.sign_in().await.status, 200);
+        for path in ["/spawned", "/link"] {
+            assert_eq!(app.post("acme", path, "").await.body, "acme/alice");
+        }
+
+        app.post("acme", "/socket", "").await;
+        for _minute in 0..3 {
+            assert_eq!(app.seen.recv().await.unwrap().unwrap(), "acme/alice");
+        }
+
+        let mut grant = app.post("acme", "/grant", "").await;
+        for (tenant, status) in [("acme", 200), ("beta", 400)] {
+            let tokens: Value = serde_json::from_str(&grant.body).unwrap();
+            let token = tokens["refresh_token"].as_str().unwrap();
+            let form = format!("grant_type=refresh_token&refresh_token={token}");
+            grant = app.post(tenant, "/refresh", &form).await;
+            assert_eq!(grant.status, status, "{framework:?} {tenant}");
+        }
+
+        // Her cookie opens no other tenant.
+        assert_eq!(app.post("beta", "/spawned", "").await.body, "");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_async_fn_that_needs_the_tenant_fails_at_the_first_sign_in() {
+    for framework in FRAMEWORKS {
+        let mut app = App::start(framework, LosesTenant, None).await;
+
+        assert_eq!(app.sign_in().await.status, 401);
+        assert_eq!(
+            app.sessions.devices_of("acme/alice").await.unwrap().len(),
+            0
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_load_that_reads_an_entry_fails_at_once_with_the_cause() {
+    Log::capture();
+
+    for framework in FRAMEWORKS {
+        let mut app = App::start(framework, ReadsEntry, None).await;
+
+        let reply = timeout(Duration::from_millis(1), app.sign_in()).await;
+        assert_eq!(reply.unwrap().status, 503);
+        assert!(Log::take().contains("`Users::load` used a session"));
+    }
+}
