@@ -8,8 +8,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::history::Edit;
 use super::singleton::Singleton;
-use super::tally::Edit;
 use crate::name::Subject;
 use crate::store::StoreError;
 
@@ -67,6 +67,14 @@ impl Writer {
             return None;
         }
         Some(batch)
+    }
+
+    /// Adds those who have come since a batch was taken.
+    pub(super) fn top_up(&self, batch: &mut Vec<Waiter>) {
+        let mut queues = self.queues.0.lock();
+        if let Some(queue) = self.subject.as_ref().and_then(|own| queues.get_mut(own)) {
+            batch.append(queue);
+        }
     }
 }
 

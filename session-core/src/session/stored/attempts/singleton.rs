@@ -1,7 +1,6 @@
 //! The only record of a reserved subject, which holds some bytes and is changed by compare-and-set.
 
 use std::num::NonZeroUsize;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,19 +14,12 @@ use crate::store::{
     ApplyOutcome, Change, ErrorKind, Record, Remember, SessionStore, SignInOutcome, StoreError,
 };
 use crate::ticket::Ticket;
+use crate::time::Timestamp;
 use crate::token::SessionSecret;
 use crate::value::JsonText;
 
 /// The record's only entry: its bytes in Base64.
 const ENTRY: &str = "session:attempts";
-
-/// The longest life of the record. Redis keeps the index of its subject for that long.
-const LIFE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-
-const ONLY_ONE: SignInLimit = SignInLimit {
-    max: NonZeroUsize::MIN,
-    policy: LimitPolicy::Refuse,
-};
 
 /// The record of a subject, as it was last seen.
 #[derive(Clone, Debug)]
@@ -63,23 +55,25 @@ impl Singleton {
         self.seen.as_ref().and_then(|(_, record)| bytes_of(record))
     }
 
+    /// Returns the time at which the record ends at the latest.
+    pub(super) fn deadline(&self) -> Option<Timestamp> {
+        self.seen.as_ref().map(|(_, record)| record.deadline())
+    }
+
     /// Replaces the bytes, or returns `false` if they have changed since they were seen. A new
-    /// record ends once it has not been written for `idle`.
+    /// record gets these timeouts.
     pub(super) async fn replace(
         &mut self,
         store: &dyn SessionStore,
         bytes: &[u8],
-        idle: Option<Duration>,
+        timeouts: Timeouts,
     ) -> Result<bool, StoreError> {
-        let invalid = || StoreError::new(store.facts().name, ErrorKind::Config);
-        let name = EntryName::new(ENTRY).map_err(|error| invalid().because(error))?;
-        let text = JsonText::encode(&URL_SAFE_NO_PAD.encode(bytes))
-            .map_err(|error| invalid().because(error))?;
-
         let Some((id, seen)) = &mut self.seen else {
-            return self.create(store, (name, text), idle).await;
+            let policy = LimitPolicy::Refuse;
+            return self.create(store, bytes, timeouts, policy).await;
         };
 
+        let (name, text) = entry(store, bytes)?;
         let mut change = Change::new().set(name, text).touch();
         // Otherwise it would count as a lost session, and a late `create` would evict it.
         if let Some(slot) = seen.slots().next().filter(|_| !seen.was_presented()) {
@@ -94,11 +88,13 @@ impl Singleton {
         Ok(true)
     }
 
-    async fn create(
+    /// Creates a record. `policy` decides what happens if the subject has one.
+    pub(super) async fn create(
         &mut self,
         store: &dyn SessionStore,
-        entry: (EntryName, JsonText),
-        idle: Option<Duration>,
+        bytes: &[u8],
+        timeouts: Timeouts,
+        policy: LimitPolicy,
     ) -> Result<bool, StoreError> {
         let ticket = match self.ticket.take() {
             Some(ticket) => ticket,
@@ -106,16 +102,28 @@ impl Singleton {
         };
 
         let id = SessionId::generate(store.facts().sharding.shard_of(&self.subject));
-        let timeouts = Timeouts::new(LIFE).with_idle(idle.unwrap_or(LIFE));
-        let timeouts = timeouts.without_renewal();
-        let new = NewRecord::new(SessionSecret::generate().hash(), timeouts).with_entries([entry]);
+        let new = NewRecord::new(SessionSecret::generate().hash(), timeouts.without_renewal())
+            .with_entries([entry(store, bytes)?]);
+        let only_one = SignInLimit {
+            max: NonZeroUsize::MIN,
+            policy,
+        };
 
-        let outcome = store.sign_in(&ticket, id, &new, Some(ONLY_ONE)).await?;
-        if let SignInOutcome::Admitted { record, .. } = outcome {
-            self.seen = Some((id, record));
-        }
-        Ok(self.seen.is_some())
+        let outcome = store.sign_in(&ticket, id, &new, Some(only_one)).await?;
+        let SignInOutcome::Admitted { record, .. } = outcome else {
+            return Ok(false);
+        };
+        self.seen = Some((id, record));
+        Ok(true)
     }
+}
+
+fn entry(store: &dyn SessionStore, bytes: &[u8]) -> Result<(EntryName, JsonText), StoreError> {
+    let invalid = || StoreError::new(store.facts().name, ErrorKind::Config);
+    let name = EntryName::new(ENTRY).map_err(|error| invalid().because(error))?;
+    let text = JsonText::encode(&URL_SAFE_NO_PAD.encode(bytes))
+        .map_err(|error| invalid().because(error))?;
+    Ok((name, text))
 }
 
 async fn find(
