@@ -125,3 +125,34 @@ async fn a_guesser_is_refused_after_ten_passwords_and_the_owner_is_not() {
     let owner = app.client().with_address([192, 0, 2, 2]);
     assert_eq!(owner.post("/sign-in", &right).await.location(), "/");
 }
+
+#[tokio::test]
+async fn a_database_that_ignores_accents_gives_no_more_guesses() {
+    // As the default collations of MySQL and MariaDB do.
+    let plain = |text: &str| text.to_lowercase().replace('á', "a");
+    let (_folder, file, store) = crate::database().await;
+    let options = sqlx::sqlite::SqliteConnectOptions::new()
+        .filename(&file)
+        .collation("lenient", move |one, other| plain(one).cmp(&plain(other)));
+
+    let db = Db(SqlitePool::connect_with(options).await.unwrap());
+    let table = TABLE.replace("NOCASE", "lenient");
+    sqlx::query(sqlx::AssertSqlSafe(table))
+        .execute(&db.0)
+        .await
+        .unwrap();
+    let app = crate::with_users(store, db.clone(), |sessions| {
+        routes(db.clone()).layer(SessionLayer::for_site(sessions, &crate::site()))
+    });
+
+    let form = |email| [("email", email), ("password", "wonderland")];
+    let alice = form("alice@example.com");
+    app.client().post("/sign-up", &alice).await;
+    assert!(db.by_email("álice@example.com").await.unwrap().is_some());
+
+    // A spelling with a count of its own never gets to the hash.
+    for (email, status) in [("álice@example.com", 200), ("Alice@example.com", 303)] {
+        let reply = app.client().post("/sign-in", &form(email)).await;
+        assert_eq!(reply.status(), status, "{email}");
+    }
+}
