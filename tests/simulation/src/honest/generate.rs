@@ -5,6 +5,7 @@
 
 use fastrand::Rng;
 
+use super::crowd::Crowd;
 use super::{Action, Device, Step, Visit};
 use crate::setup::{Feature, Procedure, Setup};
 use crate::story::Story;
@@ -65,6 +66,10 @@ pub(super) fn generate(seed: u64) -> Story<Step> {
             generator.steps.push(Step::Deploy(procedure, stage));
         }
         generator.scene();
+    }
+    // A crowd takes as long to play as dozens of stories.
+    if generator.chance(0.03) {
+        generator.crowds();
     }
 
     Story {
@@ -133,6 +138,32 @@ impl Generator {
             self.add(tabs);
         }
         self.pause();
+    }
+
+    /// A crowd signs in, usually into an outage, and a class follows it.
+    fn crowds(&mut self) {
+        if self.chance(0.5) {
+            self.steps.push(Step::SlowStore(self.rng.u8(..)));
+        }
+
+        let outage = (self.rng.u64(..400), self.outage());
+        let rush = Crowd {
+            size: self.pick(&[40, 120, 120, 320]),
+            gap: self.pick(&[0, 0, 1, 10]),
+            forgetful: self.pick(&[0, 0, 2, 10]),
+            hasty: self.pick(&[0, 30]),
+            outage: self.chance(0.8).then_some(outage),
+        };
+        let class = Crowd {
+            size: 20,
+            forgetful: 0,
+            outage: None,
+            ..rush
+        };
+
+        let pause = Step::Pause(self.pick(&[0, 70]));
+        self.steps
+            .extend([Step::Crowd(rush), pause, Step::Crowd(class)]);
     }
 
     fn add(&mut self, visits: impl IntoIterator<Item = Visit>) {

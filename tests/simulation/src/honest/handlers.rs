@@ -14,7 +14,7 @@ use super::{Action, Device};
 use crate::moves::{Edit, Factor};
 use crate::world::{Database, Row, SimulatedClock};
 
-const HASHING: Duration = Duration::from_millis(200);
+pub(super) const HASHING: Duration = Duration::from_millis(200);
 const MAILING: Duration = Duration::from_millis(500);
 
 /// A request to the application.

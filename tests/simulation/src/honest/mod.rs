@@ -9,6 +9,7 @@
 //! | `handlers` | the application |
 //! | `client` | browsers and phones, which retry |
 //! | `trace` | what they have seen |
+//! | `crowd` | a school that signs in from one address |
 //! | `play` | the course of a story, and its judgement |
 //! | `excuses` | the only reasons for which a device may be signed out |
 //! | `races` | those of them that two tabs cause |
@@ -16,6 +17,7 @@
 //! | `open_faults` | a story for each fault that needs an excuse today |
 
 mod client;
+mod crowd;
 mod excuses;
 mod generate;
 mod handlers;
@@ -27,6 +29,7 @@ mod trace;
 
 use serde::{Deserialize, Serialize};
 
+use self::crowd::Crowd;
 use crate::moves::{User, name};
 use crate::setup::Procedure;
 use crate::story::{Playable, Report, Story, is_default};
@@ -37,6 +40,8 @@ use crate::world::{Backend, Outage};
 pub(crate) enum Step {
     Visit(Visit),
     Outage(Outage),
+    /// It comes before the scene's outage and visits.
+    Crowd(Crowd),
     /// Calls to the store take some milliseconds, as follows from this seed.
     SlowStore(u8),
     /// All servers take this step of a procedure, before the scene's visits.
@@ -310,6 +315,7 @@ impl Playable for Step {
                 shard: None,
                 ..outage
             })],
+            Self::Crowd(crowd) => crowd.simpler().into_iter().map(Self::Crowd).collect(),
             Self::Pause(_) => vec![Self::Pause(0)],
             Self::SlowStore(_) | Self::Deploy(..) => Vec::new(),
         }

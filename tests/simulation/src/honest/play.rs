@@ -10,6 +10,7 @@ use session_core::{EventKind, Subject};
 use tokio::time::{advance, sleep};
 
 use super::client::{Credentials, Tab};
+use super::crowd::WrongPasswords;
 use super::excuses::{Excuse, History};
 use super::trace::{Exchange, Outcome, Trace};
 use super::{Action, Device, Step, Visit, scenes};
@@ -40,6 +41,7 @@ pub(super) struct Site<'a> {
     pub(super) world: World<'a>,
     servers: Vec<Server>,
     credentials: RefCell<BTreeMap<Device, Credentials>>,
+    pub(super) wrong_passwords: WrongPasswords,
     /// The visits that are over.
     traces: Vec<Trace>,
     lines: RefCell<Vec<String>>,
@@ -59,6 +61,7 @@ impl<'a> Site<'a> {
             world,
             servers: Vec::new(),
             credentials: RefCell::default(),
+            wrong_passwords: RefCell::default(),
             traces: Vec::new(),
             lines: RefCell::default(),
             played: Vec::new(),
@@ -98,6 +101,10 @@ impl<'a> Site<'a> {
             match *step {
                 Step::Visit(visit) => visits.push(visit),
                 Step::Outage(planned) => outage = Some(planned),
+                Step::Crowd(crowd) => {
+                    self.lines.get_mut().push(format!("{crowd:?}"));
+                    Box::pin(crowd.play(self)).await?;
+                }
                 Step::SlowStore(seed) => self.world.network.slow_down(seed),
                 Step::Deploy(procedure, stage) => {
                     let stages = procedure.steps(self.world.setup.first_settings());
