@@ -265,11 +265,13 @@ impl Tab {
 
     /// The cookies that the browser holds for a page.
     pub(crate) async fn cookies(&self, url: &str) -> Vec<Cookie> {
-        let cookies = GetCookiesParams::builder().url(url).build();
-        with_timeout("cookies", self.page.execute(cookies))
-            .await
-            .result
-            .cookies
+        let request = GetCookiesParams::builder().url(url).build();
+        let response = with_timeout("cookies", self.page.execute(request)).await;
+
+        // That of a known browser belongs to no session, and outlasts them all.
+        let mut cookies = response.result.cookies;
+        cookies.retain(|cookie| !cookie.name.ends_with("-known"));
+        cookies
     }
 
     /// Sends a command of the DevTools protocol.
