@@ -20,6 +20,11 @@ pub const OF_EXTRACTORS: [&str; 2] = [
     "without_the_middleware_a_handler_that_takes_a_session_gives_500",
 ];
 
+/// Returns `false` for a route whose handler does not extract the session.
+pub fn extracts_session(path: &str) -> bool {
+    !matches!(path, "/plain" | "/later" | "/stateless")
+}
+
 pub enum Output {
     Text(Response<String>),
     Stream(HandlerResponse),

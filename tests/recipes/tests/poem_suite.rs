@@ -74,7 +74,12 @@ fn with_neighbours(routes: impl Endpoint + 'static) -> impl Endpoint {
 
 #[handler]
 async fn inside(site: Data<&Site>, request: &Request) -> poem::Result<Response> {
-    let Session(session) = Session::from_request_without_body(request).await?;
+    let session = if suite::extracts_session(request.uri().path()) {
+        Session::from_request_without_body(request).await?.0
+    } else {
+        request.data::<SessionHandle>().unwrap().clone()
+    };
+
     let call = Call {
         site: &site,
         request: copy(request, Bytes::new()),

@@ -60,10 +60,16 @@ impl route::Handler for App {
             return route::Outcome::from(request, Reply(suite::outside(&self.0, copy).await));
         }
 
+        let session = if suite::extracts_session(copy.uri().path()) {
+            request.guard::<Session>().await.unwrap().0
+        } else {
+            opened(request).unwrap().session.clone()
+        };
+
         let call = Call {
             site: &self.0,
             request: copy,
-            session: request.guard::<Session>().await.unwrap().0,
+            session,
             credential: opened(request).unwrap().exchange.credential().cloned(),
         };
         let stream = match call.respond().await {
