@@ -38,7 +38,8 @@
 //! `SessionLayer` there. Only actix-web needs [`LocalError`] and [`catch_rejections`].
 //!
 //! This page lists what nearly every application uses, and the [modules](#modules) have the rest by
-//! topic. Except for `bridge` and `tokens`, their names can also be imported from the root.
+//! topic. Except for `bridge`, `testing` and `tokens`, their names can also be imported from the
+//! root.
 //!
 //! [`session_http`] describes how a request can end, and what then happens to its session. An error
 //! is a response like any other: edits are committed if its status is below 500. Middleware further
@@ -60,6 +61,8 @@ mod interrupt;
 mod middleware;
 mod rejection;
 mod require_sign_in;
+#[cfg(feature = "testing")]
+pub mod testing;
 pub mod tokens;
 
 pub use extract::{Current, Session, SignInQuery, SignedIn};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 /// Cookies by name, for a test that sends its own requests, in any framework.
 ///
-/// It ignores attributes, so no cookie expires. Prefer `session_tower::testing::TestClient` for an
-/// axum application, unless the test copies or changes cookies.
+/// It ignores attributes, so no cookie expires. Prefer an adapter's `TestClient`, unless the test
+/// copies or changes cookies.
 #[derive(Clone, Debug, Default)]
 pub struct CookieJar(BTreeMap<String, String>);
 

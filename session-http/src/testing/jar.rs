@@ -6,10 +6,16 @@ use std::time::Duration;
 use http::header::{HeaderMap, HeaderValue, SET_COOKIE};
 use session_core::Timestamp;
 
-/// Cookies by name, each with its value and the instant at which the browser drops it.
-/// `Timestamp::MAX` stands for a cookie without `Max-Age`, which lasts until the browser is closed.
+/// Cookies by name.
 #[derive(Debug, Default)]
-pub(super) struct Jar(BTreeMap<String, (String, Timestamp)>);
+pub(super) struct Jar(BTreeMap<String, Cookie>);
+
+#[derive(Debug)]
+struct Cookie {
+    value: String,
+    /// `None` without `Max-Age`: the cookie lasts until the browser is closed.
+    expires_at: Option<Timestamp>,
+}
 
 impl Jar {
     /// Takes the cookies of a response.
@@ -24,9 +30,11 @@ impl Jar {
                 .filter_map(|attribute| attribute.split_once('='))
                 .find(|(name, _)| name.eq_ignore_ascii_case("max-age"))
                 .and_then(|(_, seconds)| seconds.parse().ok());
-            let until =
-                max_age.map_or(Timestamp::MAX, |seconds| now + Duration::from_secs(seconds));
-            self.0.insert(name.to_owned(), (value.to_owned(), until));
+            let cookie = Cookie {
+                value: value.to_owned(),
+                expires_at: max_age.map(|seconds| now + Duration::from_secs(seconds)),
+            };
+            self.0.insert(name.to_owned(), cookie);
         }
     }
 
@@ -35,8 +43,8 @@ impl Jar {
         let pairs: Vec<_> = self
             .0
             .iter()
-            .filter(|(_, (_, until))| now < *until)
-            .map(|(name, (value, _))| format!("{name}={value}"))
+            .filter(|(_, cookie)| cookie.expires_at.is_none_or(|end| now < end))
+            .map(|(name, cookie)| format!("{name}={}", cookie.value))
             .collect();
 
         if pairs.is_empty() {
@@ -47,6 +55,6 @@ impl Jar {
 
     /// Drops the cookies that do not outlive the browser.
     pub(super) fn close_browser(&mut self) {
-        self.0.retain(|_, (_, until)| *until != Timestamp::MAX);
+        self.0.retain(|_, cookie| cookie.expires_at.is_some());
     }
 }

@@ -3,32 +3,23 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 
-use axum::Router;
-use axum::body::{Body, Bytes};
-use axum::extract::ConnectInfo;
-use http::header::{
-    ACCEPT, CONTENT_TYPE, COOKIE, HOST, HeaderMap, HeaderValue, LOCATION, ORIGIN, REFERER,
-};
-use http::{Method, Request, StatusCode};
+use bytes::Bytes;
+use http::header::{ACCEPT, CONTENT_TYPE, HOST, HeaderValue, ORIGIN, REFERER};
+use http::{Method, Request, Response, StatusCode};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use session_core::adapter::Named;
 use session_core::{JsonText, Sessions};
-use tower_service::Service;
 
-use super::Setup;
 use super::jar::Jar;
+use super::{Framework, Reply, Sender, Setup};
 
 /// The host that the clients request, over HTTPS.
 const AUTHORITY: &str = "app.test";
 
-/// The largest body that is read.
-const MAX_BODY: usize = 64 << 20;
-
 /// A browser with cookies of its own. It follows no redirect: see [`Reply::location`].
 #[derive(Debug)]
-pub struct TestClient {
-    app: Router,
+pub struct TestClient<F> {
+    app: F,
     sessions: Sessions,
     address: Option<IpAddr>,
     jar: Mutex<Jar>,
@@ -36,8 +27,8 @@ pub struct TestClient {
     page: Mutex<String>,
 }
 
-impl TestClient {
-    pub(super) fn new(app: Router, sessions: Sessions) -> Self {
+impl<F: Framework> TestClient<F> {
+    pub(super) fn new(app: F, sessions: Sessions) -> Self {
         Self {
             app,
             sessions,
@@ -73,23 +64,23 @@ impl TestClient {
         self
     }
 
-    /// Requests `path` as a script of the application does: behind
-    /// [`require_sign_in`](crate::require_sign_in), the response is 401 if nobody is signed in.
-    pub async fn get(&self, path: &str) -> Reply {
-        let request = self.made_by_page(Method::GET, path, Body::empty());
-        self.request(request).await
+    /// Requests `path` as a script of the application does: behind `require_sign_in`, the response
+    /// is 401 if nobody is signed in.
+    pub async fn get(&self, path: &str) -> Reply<F> {
+        let request = self.made_by_page(Method::GET, path, Bytes::new());
+        self.request(F::request(request)).await
     }
 
     /// Opens a page as somebody who follows a link does: if nobody is signed in, the response leads
     /// to the sign-in page, which [`Reply::location`] names.
-    pub async fn visit(&self, path: &str) -> Reply {
-        let request = self.made_by_page(Method::GET, path, Body::empty());
+    pub async fn visit(&self, path: &str) -> Reply<F> {
+        let request = self.made_by_page(Method::GET, path, Bytes::new());
         self.navigate(request).await
     }
 
     /// Posts these fields as a form on the page that was [visited](Self::visit) last: a refusal is
     /// a redirect or a page. The page's hidden fields are not added.
-    pub async fn post<T: Serialize>(&self, path: &str, form: &T) -> Reply {
+    pub async fn post<T: Serialize>(&self, path: &str, form: &T) -> Reply<F> {
         let form = serde_urlencoded::to_string(form).expect("a form");
         let mut request = self.made_by_page(Method::POST, path, form.into());
         let kind = HeaderValue::from_static("application/x-www-form-urlencoded");
@@ -98,39 +89,18 @@ impl TestClient {
     }
 
     /// Sends JSON, as a script of the application does.
-    pub async fn json<T: Serialize>(&self, method: Method, path: &str, value: &T) -> Reply {
+    pub async fn json<T: Serialize>(&self, method: F::Method, path: &str, value: &T) -> Reply<F> {
+        let method = method.as_ref().parse().expect("a method");
         let value = serde_json::to_vec(value).expect("the value should serialize to JSON");
         let mut request = self.made_by_page(method, path, value.into());
         let kind = HeaderValue::from_static("application/json");
         request.headers_mut().insert(CONTENT_TYPE, kind);
-        self.request(request).await
+        self.request(F::request(request)).await
     }
 
     /// Sends any other request, with this browser's cookies.
-    pub async fn request(&self, mut request: Request<Body>) -> Reply {
-        let now = self.sessions.now();
-        if let Some(cookies) = self.jar().header(now) {
-            request.headers_mut().insert(COOKIE, cookies);
-        }
-
-        if let Some(address) = self.address {
-            let peer = SocketAddr::new(address, 0);
-            request.extensions_mut().insert(ConnectInfo(peer));
-        }
-
-        // A `Router` is always ready.
-        let Ok(response) = self.app.clone().call(request).await;
-        let (head, body) = response.into_parts();
-        self.jar().take(&head.headers, self.sessions.now());
-
-        let body = axum::body::to_bytes(body, MAX_BODY)
-            .await
-            .expect("the response body should be readable");
-        Reply {
-            status: head.status,
-            headers: head.headers,
-            body,
-        }
+    pub async fn request(&self, request: F::Request) -> Reply<F> {
+        Reply::new(self.send(request, None).await)
     }
 
     /// Closes the browser, which drops the cookies that end with it.
@@ -139,34 +109,46 @@ impl TestClient {
     }
 
     pub(super) async fn set_up(&self, setup: Setup) {
-        let mut request = Request::new(Body::empty());
-        request.extensions_mut().insert(setup);
-        let reply = self.request(request).await;
+        let request = F::request(Request::default());
+        let status = self.send(request, Some(setup)).await.status();
 
         assert!(
-            reply.status == StatusCode::NO_CONTENT,
-            "the session was not set up: is there a `SessionLayer` around the whole application? ({})",
-            reply.status
+            status == StatusCode::NO_CONTENT,
+            "the session was not set up: is there a `SessionLayer` or `SessionMiddleware` around \
+             the whole application? ({status})"
         );
     }
 
     /// Sends a request whose response the browser shows, unless it is a redirect.
-    async fn navigate(&self, mut request: Request<Body>) -> Reply {
+    async fn navigate(&self, mut request: Request<Bytes>) -> Reply<F> {
         let headers = request.headers_mut();
         headers.insert("sec-fetch-mode", HeaderValue::from_static("navigate"));
         headers.insert("sec-fetch-dest", HeaderValue::from_static("document"));
         headers.insert(ACCEPT, HeaderValue::from_static("text/html,*/*;q=0.8"));
 
         let path = request.uri().to_string();
-        let reply = self.request(request).await;
-        if !reply.status.is_redirection() {
+        let response = self.send(F::request(request), None).await;
+        if !response.status().is_redirection() {
             *self.page() = path;
         }
-        reply
+        Reply::new(response)
+    }
+
+    async fn send(&self, request: F::Request, setup: Option<Setup>) -> Response<Bytes> {
+        let sender = Sender {
+            cookies: self.jar().header(self.sessions.now()),
+            peer: self.address.map(|address| SocketAddr::new(address, 0)),
+            setup,
+        };
+
+        // The cookies count from the head on: the body may be a stream that takes long.
+        let (head, body) = self.app.clone().send(request, sender).await.into_parts();
+        self.jar().take(&head.headers, self.sessions.now());
+        Response::from_parts(head, body.await)
     }
 
     /// A request as a script of the open page makes it.
-    fn made_by_page(&self, method: Method, path: &str, body: Body) -> Request<Body> {
+    fn made_by_page(&self, method: Method, path: &str, body: Bytes) -> Request<Bytes> {
         let origin = format!("https://{AUTHORITY}");
         let mut request = Request::builder()
             .uri(path)
@@ -189,56 +171,5 @@ impl TestClient {
 
     fn jar(&self) -> std::sync::MutexGuard<'_, Jar> {
         self.jar.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// The application's response.
-#[derive(Clone, Debug)]
-pub struct Reply {
-    status: StatusCode,
-    headers: HeaderMap,
-    body: Bytes,
-}
-
-impl Reply {
-    /// The status.
-    #[must_use]
-    pub const fn status(&self) -> StatusCode {
-        self.status
-    }
-
-    /// The headers.
-    #[must_use]
-    pub const fn headers(&self) -> &HeaderMap {
-        &self.headers
-    }
-
-    /// The address that a redirect names; empty without one.
-    #[must_use]
-    pub fn location(&self) -> &str {
-        self.headers
-            .get(LOCATION)
-            .map_or("", |value| value.to_str().unwrap_or_default())
-    }
-
-    /// The body as text.
-    ///
-    /// # Panics
-    ///
-    /// If it is not UTF-8.
-    #[must_use]
-    pub fn text(&self) -> &str {
-        std::str::from_utf8(&self.body).expect("a text")
-    }
-
-    /// The body's JSON as a `T`.
-    ///
-    /// # Panics
-    ///
-    /// If it is something else.
-    #[must_use]
-    pub fn json<T: DeserializeOwned>(&self) -> T {
-        serde_json::from_slice(&self.body)
-            .unwrap_or_else(|error| panic!("{error} in {:?}", String::from_utf8_lossy(&self.body)))
     }
 }
