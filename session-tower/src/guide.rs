@@ -182,32 +182,3 @@ pages! {
     leptos: "../guide/leptos.md",
     front_ends: "../guide/front-ends.md",
 }
-
-/// Keeps the module of a page that has become part of another, because programs may link to it.
-macro_rules! merged {
-    ($($name:ident => $page:ident,)*) => {$(
-        #[doc = concat!("See [`", stringify!($page), "`](crate::guide::", stringify!($page), ").")]
-        #[doc(hidden)]
-        pub mod $name {}
-    )*};
-}
-
-merged! {
-    account_files => accounts,
-    change_email => accounts,
-    change_password => accounts,
-    delete_account => accounts,
-    invitations => accounts,
-    magic_links => accounts,
-    password_reset => accounts,
-    passwords => accounts,
-    rate_limits => accounts,
-    sign_up => accounts,
-    graphql => front_ends,
-    openapi => front_ends,
-    provider_tokens => identity_providers,
-    poem => other_frameworks,
-    rocket => other_frameworks,
-    without_axum => other_frameworks,
-    web_views => tokens,
-}

@@ -66,7 +66,7 @@ impl AnyStore {
     ///
     /// `Config` if something is wrong with the URL, and the errors of the store.
     pub async fn open(url: &str) -> Result<Self, StoreError> {
-        let Target { store, url } = Target::parse_checked(url)?;
+        let Target { store, url } = Target::parse(url)?;
         match store {
             Kind::Memory => memory::open(&url).map(Self::Memory).map_err(refused),
             #[cfg(feature = "sqlite")]
@@ -104,7 +104,7 @@ impl AnyStore {
     ///
     /// As [`open`](Self::open), and `Config` if there is nothing to open.
     pub async fn open_existing(url: &str) -> Result<Self, StoreError> {
-        let Target { store, url } = Target::parse_checked(url)?;
+        let Target { store, url } = Target::parse(url)?;
         match store {
             #[cfg(feature = "sqlite")]
             Kind::Sqlite => crate::sqlite::open_existing(&url).await.map(Self::Sqlite),
@@ -131,7 +131,7 @@ impl AnyStore {
     /// `Config` if something is wrong with the URL, or if it is for another store.
     #[cfg(any(feature = "postgres", feature = "mysql"))]
     pub fn migration(url: &str) -> Result<String, StoreError> {
-        let Target { store, url } = Target::parse_checked(url)?;
+        let Target { store, url } = Target::parse(url)?;
         match store {
             #[cfg(feature = "postgres")]
             Kind::Postgres => crate::postgres::builder(&url)?.migration(),

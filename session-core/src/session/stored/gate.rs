@@ -33,8 +33,8 @@ pub(crate) enum Credential<'a> {
     /// A cookie that a form has revoked less than a minute ago. It counts only together with the
     /// proof in that form, which the caller has to verify.
     Resubmitted(&'a SessionSecret),
-    /// An access token, whose signature the caller has checked. Those of released servers have no
-    /// generation.
+    /// An access token, whose signature the caller has checked. Only one with a generation can be
+    /// revoked while its session lives.
     AccessToken(Option<Generation>),
     /// The number of a refresh token, whose signature the caller has checked.
     RefreshToken(u32),
@@ -191,7 +191,6 @@ fn check_cookie(
 fn check_token(live: &mut Live, generation: Option<Generation>) -> Result<(), Refusal> {
     // No tokens are issued to an impersonator.
     require(live.actor().is_none(), Refusal::Unknown)?;
-    // A token without a generation, as earlier releases issue it, cannot be revoked by one.
     let Some(generation) = generation else {
         return Ok(());
     };
@@ -212,8 +211,8 @@ pub(crate) fn is_revoked(earlier: &Live, record: &Record) -> bool {
         return false;
     }
 
-    // A cookie can also be revoked without a new generation: a visitor's session has none, and
-    // released servers begin none.
+    // A cookie can also be revoked without a new generation: a visitor's session has none, and a
+    // sign-in that has just issued tokens keeps its own.
     if record.slots().any(|slot| slot.hash == earlier.secret) {
         record.was_cut(&earlier.secret)
     } else {
