@@ -31,8 +31,6 @@ pub(crate) struct Credential {
     replaced: End,
     /// The end of the time in which a refresh token that is used again is not exchanged again.
     window: End,
-    /// Set for an access token that a refresh token was exchanged for.
-    pub(crate) is_refreshed: bool,
     /// The number of secrets that the session had before this one.
     pub(super) serial: usize,
     /// Set once it is certain that it has come back.
@@ -88,7 +86,6 @@ impl Model<'_> {
             issued: self.now,
             replaced: End::NEVER,
             window: End::at(Moment::default(), "a later refresh"),
-            is_refreshed: false,
             serial: self.sessions[s].secrets,
             is_presented: false,
             is_late: false,

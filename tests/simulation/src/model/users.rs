@@ -193,9 +193,7 @@ impl Model<'_> {
             let is_meant = c >= proof.since && factor.is_none_or(|_| factor == proof.factor);
             let is_recent = End::after(proof.at, age, "").is_ahead(self.now);
             let is_known = proof.happened.min(!unknown.is_ahead(self.now));
-            // E24.
-            let is_kept = Truth::from(!credential.is_refreshed || proof.since == 0);
-            is_known.min(is_recent).min(is_kept).min(is_meant.into())
+            is_known.min(is_recent).min(is_meant.into())
         };
         proofs.iter().map(counts).fold(Truth::No, Truth::max)
     }

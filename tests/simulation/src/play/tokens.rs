@@ -65,7 +65,7 @@ impl Player<'_> {
         self.finish(attempt, &outcome, None, created)?;
         if let (Some(s), Some((grant, _))) = (created, reply.value) {
             let end = self.model.end_of(s, None);
-            let delivery = self.grant(s, end, grant, false)?;
+            let delivery = self.grant(s, end, grant)?;
             self.deliver(attempt.device, delivery);
         }
         Ok(())
@@ -124,7 +124,7 @@ impl Player<'_> {
             }
             Outcome::Done => {
                 let end = model.end_of(s, None);
-                let delivery = self.grant(s, end, response.body.parse::<Value>().unwrap(), true)?;
+                let delivery = self.grant(s, end, response.body.parse::<Value>().unwrap())?;
                 let successor = delivery.refresh_token;
                 self.model.rotate(token, successor, Truth::Yes);
                 self.deliver(device, delivery);
@@ -204,8 +204,7 @@ impl Player<'_> {
         }
         if let (Truth::Yes, Some(grant)) = (happens, &reply.value) {
             let end = model.end_of(s, None);
-            let is_refreshed = model.credentials[reply.presented.unwrap()].is_refreshed;
-            let delivery = self.grant(s, end, grant, is_refreshed)?;
+            let delivery = self.grant(s, end, grant)?;
             self.deliver(phone, delivery);
         }
         Ok(())
@@ -246,19 +245,13 @@ impl Player<'_> {
         reply.expect("a page's token", &refusals)?;
         self.check_grant("a page's token", &reply, reply.value.is_some())?;
         if let (Some(s), Some(end), Some(grant)) = (reply.opened, end, reply.value) {
-            self.grant(s, end, grant, false)?;
+            self.grant(s, end, grant)?;
         }
         Ok(())
     }
 
     /// Tells the model of the tokens in a response, for a session that has this `end` so far.
-    fn grant(
-        &mut self,
-        s: SessionNo,
-        end: End,
-        grant: impl Serialize,
-        is_refreshed: bool,
-    ) -> Checked<Delivery> {
+    fn grant(&mut self, s: SessionNo, end: End, grant: impl Serialize) -> Checked<Delivery> {
         let grant = serde_json::to_value(grant).unwrap();
         let (now, model) = (self.model.now, &mut self.model);
         let life = Duration::from_secs(grant["expires_in"].as_u64().unwrap());
@@ -271,7 +264,6 @@ impl Player<'_> {
         let expiry = End::after(now, life, "its expiry").noticed_within(SECOND);
         let access_token = issue(Form::AccessToken, "access_token", expiry);
         let refresh_token = issue(Form::RefreshToken, "refresh_token", End::NEVER);
-        model.credentials[access_token.unwrap()].is_refreshed = is_refreshed;
         if refresh_token.is_some() {
             let session = &mut model.sessions[s];
             session.has_tokens = true;
