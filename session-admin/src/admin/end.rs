@@ -4,7 +4,7 @@
 //! instead, which the application logs.
 
 use futures_util::StreamExt as _;
-use session_core::adapter::children_of;
+use session_core::adapter::{EndedSessions, children_of};
 use session_core::store::encryption::Hidden;
 use session_core::store::{SessionId, Subject};
 use session_core::{Client, ErrorKind, Identity, Record, SessionError};
@@ -65,7 +65,9 @@ impl Admin {
 
         // What has ended is reported even if the rest has failed.
         if !ended.is_empty() {
-            staff.report(&ended, replies).await;
+            staff
+                .report(EndedSessions::These(ended.clone()), replies)
+                .await;
         }
         result?;
 
@@ -105,7 +107,8 @@ impl Admin {
 
         let refusal = self.refuse_adoption(Some(&user), replies).await;
         if !ended.is_empty() {
-            self.report(&ended, replies).await;
+            self.report(EndedSessions::These(ended.clone()), replies)
+                .await;
         }
 
         let may_have_legacy_sessions = match refusal {
@@ -179,20 +182,13 @@ impl Admin {
         children.map(|(id, child)| (id, user_of(&child))).collect()
     }
 
-    /// Writes who ended which sessions to the application's log. An empty list stands for all.
-    pub(super) async fn report(
-        &self,
-        ended: &[(SessionId, Option<Subject>)],
-        replies: &Sender<Reply>,
-    ) {
+    /// Writes who ended which sessions to the application's log.
+    pub(super) async fn report(&self, ended: EndedSessions, replies: &Sender<Reply>) {
         let author = self.author();
         if self.is_external {
             warn_unless_logged(self.sessions.leave_notice(author, ended).await, replies).await;
-        } else if ended.is_empty() {
-            tracing::warn!(target: "sessions", by = author, "staff ended everybody's sessions");
         } else {
-            let sessions = ended.len();
-            tracing::info!(target: "sessions", by = author, sessions, "staff ended sessions");
+            ended.log(author);
         }
     }
 

@@ -5,6 +5,7 @@ use std::mem;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use session_core::adapter::EndedSessions;
 use session_core::store::bulk::{Page, Walk};
 use session_core::store::encryption::KEYS;
 use session_core::store::{Consistency, Scan, Subject};
@@ -120,8 +121,7 @@ impl Admin {
             );
             return Err(error);
         }
-        // The empty list stands for all sessions.
-        self.report(&[], replies).await;
+        self.report(EndedSessions::All, replies).await;
 
         if self.is_external
             && visitors == Visitors::End

@@ -1,5 +1,6 @@
 //! Encrypted sessions: their stored form, switching encryption on, and replacing its keys.
 
+use session_core::adapter::EndedSessions;
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_core::store::encryption::KEYS;
 use session_core::store::metadata::NOTICES;
@@ -275,7 +276,7 @@ async fn the_notice_of_a_command_without_the_key_reaches_the_application() {
     let store = builder(&source, OLD).build();
     sign_in(store.clone(), "alice").await;
     Sessions::new(source)
-        .leave_notice("root", &[])
+        .leave_notice("root", EndedSessions::All)
         .await
         .unwrap();
     let notices = store.sessions_of(&Subject::new(NOTICES).unwrap()).await;

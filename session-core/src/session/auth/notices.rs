@@ -26,13 +26,59 @@ const RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Notice {
-    /// These sessions have ended; everybody's, if the list is empty.
-    Ended {
-        by: String,
-        ended: Vec<(SessionId, Option<Subject>)>,
-    },
+    /// Sessions have ended.
+    Ended { by: String, ended: EndedSessions },
     /// Everybody's sessions are being ended. Earlier releases cannot read this, and skip it.
     Started { started_by: String },
+}
+
+/// The sessions that an administrator has ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "List", into = "List")]
+pub enum EndedSessions {
+    /// These sessions, each with its user.
+    These(List),
+    /// The sessions of everybody. A notice stores this as the empty list.
+    All,
+}
+
+type List = Vec<(SessionId, Option<Subject>)>;
+
+impl EndedSessions {
+    /// Returns `true` if there is nothing to report.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        matches!(self, Self::These(sessions) if sessions.is_empty())
+    }
+
+    /// Writes to the log who has ended them.
+    pub fn log(&self, by: &str) {
+        match self {
+            Self::These(ended) => {
+                tracing::info!(target: TARGET, by, sessions = ended.len(), "staff ended sessions");
+            }
+            Self::All => tracing::warn!(target: TARGET, by, "staff ended everybody's sessions"),
+        }
+    }
+}
+
+impl From<List> for EndedSessions {
+    fn from(stored: List) -> Self {
+        if stored.is_empty() {
+            Self::All
+        } else {
+            Self::These(stored)
+        }
+    }
+}
+
+impl From<EndedSessions> for List {
+    fn from(ended: EndedSessions) -> Self {
+        match ended {
+            EndedSessions::These(sessions) => sessions,
+            EndedSessions::All => Self::new(),
+        }
+    }
 }
 
 impl Metadata for Notice {
@@ -41,21 +87,20 @@ impl Metadata for Notice {
 
 impl Sessions {
     /// Tells the application that uses the same store which sessions an administrator has ended
-    /// from outside, for tools such as the command `sessions`. `by` says who, and perhaps why. An
-    /// empty list stands for the sessions of everybody.
+    /// from outside, for tools such as the command `sessions`. `by` says who, and perhaps why.
     ///
     /// One of the application's servers logs it with its next
     /// [cleanup](crate::SessionsBuilder::cleanup_interval), within a minute by default, and reports
     /// each session to its observers as ended by an [administrator](EndCause::Staff).
     ///
     /// ```
-    /// # use session_core::Subject;
+    /// # use session_core::{Subject, adapter::EndedSessions};
     /// # test_example::alice(async |session| {
     /// # let sessions = session.sessions();
     /// let id = session.id().await?.ok_or("no session")?;
     /// sessions.end_session(id).await?;
-    /// let ended = [(id, Some(Subject::new("alice")?))];
-    /// sessions.leave_notice("root@ops-1: lost phone", &ended).await?;
+    /// let ended = EndedSessions::These(vec![(id, Some(Subject::new("alice")?))]);
+    /// sessions.leave_notice("root@ops-1: lost phone", ended).await?;
     /// # Ok(()) });
     /// ```
     ///
@@ -63,13 +108,12 @@ impl Sessions {
     ///
     /// The store's failure.
     #[doc(hidden)]
-    pub async fn leave_notice(
-        &self,
-        by: &str,
-        ended: &[(SessionId, Option<Subject>)],
-    ) -> Result<(), SessionError> {
+    pub async fn leave_notice(&self, by: &str, ended: EndedSessions) -> Result<(), SessionError> {
+        if ended.is_empty() {
+            return Ok(());
+        }
+
         let by = one_line(by);
-        let ended = ended.to_vec();
         self.insert_notice(Notice::Ended { by, ended }).await
     }
 
@@ -120,15 +164,11 @@ impl Sessions {
             }
         };
 
-        if ended.is_empty() {
-            tracing::warn!(target: TARGET, by, "staff ended everybody's sessions");
-        } else {
-            tracing::info!(target: TARGET, by, sessions = ended.len(), "staff ended sessions");
-        }
+        ended.log(&by);
 
         // The events name the administrator as the client.
         let admin = self.for_client(Client::staff(&by));
-        for (id, subject) in ended {
+        for (id, subject) in List::from(ended) {
             let subject = subject.as_ref().map(Subject::as_str);
             admin.report(EventKind::Destroyed(EndCause::Staff), Some(id), subject);
         }
