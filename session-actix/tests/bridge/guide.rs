@@ -48,17 +48,14 @@ fn pages(bridge: Bridge) -> impl HttpServiceFactory {
 
 #[actix_web::test]
 async fn a_user_signs_in() {
-    use actix_web::test::{TestRequest, init_service, read_body};
-
-    let sessions = Sessions::new(store_memory::MemoryStore::new());
     let site = Site::new("https://app.test").unwrap();
-    let app = init_service(App::new().service(pages(bridge(sessions, &site)))).await;
+    let app = session_actix::testing::TestApp::new(store_memory::MemoryStore::new(), |sessions| {
+        App::new().service(pages(bridge(sessions, &site)))
+    });
 
-    let form = TestRequest::post().set_form([("password", "wonderland")]);
-    let response = form.uri("/login").send_request(&app).await;
-    let cookie = response.response().cookies().next().unwrap();
-    let response = TestRequest::get().cookie(cookie).send_request(&app).await;
-    assert_eq!(read_body(response).await, "Hello, alice!");
+    let browser = app.client();
+    browser.post("/login", &[("password", "wonderland")]).await;
+    assert_eq!(browser.get("/").await.text(), "Hello, alice!");
 }
 
 // The rest stands for your own code, which does not change.
