@@ -90,7 +90,7 @@ async fn own_requests_only(
     request: Request,
     next: Next,
 ) -> Response {
-    let guard = SameOrigin::new().with_json_programs(true);
+    let guard = SameOrigin::new();
     let verdict = guard.judge(RequestHead::from(&request));
     let is_safe = request.method() == Method::GET && verdict == OriginVerdict::NeedsCsrfToken;
     let is_page = request.method() == Method::GET && request.uri().path() == "/";

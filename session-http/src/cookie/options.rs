@@ -10,10 +10,8 @@ pub enum SameSite {
     /// Top-level navigations with a safe method.
     #[default]
     Lax,
-    /// All requests, the forms of other sites included. Requires `Secure`, and turns on CSRF
-    /// protection for unsafe methods unless
-    /// [`SameOrigin::with_check_on_all_routes`](crate::SameOrigin::with_check_on_all_routes) says
-    /// otherwise.
+    /// All requests, the forms of other sites included, so only
+    /// [CSRF protection](crate::SameOrigin) keeps those out. Requires `Secure`.
     None,
 }
 

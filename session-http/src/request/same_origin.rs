@@ -24,6 +24,23 @@ impl std::fmt::Debug for InvalidOrigin {
 /// The application's own decision on an origin, or on a path.
 pub(super) type Predicate = dyn Fn(&str) -> bool + Send + Sync;
 
+/// The policy for unsafe requests that have neither `Sec-Fetch-Site` nor `Origin`: those of mobile
+/// apps, webhooks and `curl`, but also those of obsolete browsers.
+///
+/// The variants go from the strictest to the laxest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ApiClients {
+    /// They need the session's CSRF token.
+    NeedCsrfToken,
+    /// They need it unless their `Content-Type` is `application/json`, which a page of another site
+    /// cannot send without a CORS preflight (Fetch, "CORS-safelisted request-header"). Use this
+    /// only if the application grants preflights to no other origins.
+    JsonOnly,
+    /// They pass, and can sign in.
+    #[default]
+    Allowed,
+}
+
 /// CSRF protection, which tells the application's own requests from those of other sites. It uses
 /// `Sec-Fetch-Site`, else `Origin` (OWASP Cross-Site Request Forgery Prevention, "Fetch Metadata").
 ///
@@ -32,15 +49,12 @@ pub(super) type Predicate = dyn Fn(&str) -> bool + Send + Sync;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "CSRF", alias = "XSRF", alias = "CsrfProtection")]
 pub struct SameOrigin {
-    /// `None` if the application did not choose, which means `for_browsers`.
-    unsafe_methods: Option<bool>,
-    /// `true` if the application has called `for_browsers`.
-    browsers_only: bool,
+    is_left_to_handlers: bool,
+    pub(super) api_clients: ApiClients,
     /// In their normal form. After `://`, `*.` stands for all hosts below a domain.
     pub(super) origins: Vec<String>,
     pub(super) predicate: Option<Function<Predicate>>,
     pub(super) behind_proxy: bool,
-    pub(super) json_clients: bool,
     pub(super) exemptions: Vec<Function<Predicate>>,
     /// The site of the layer that has these settings. `None` if they are used on their own.
     pub(super) site: Option<Site>,
@@ -54,28 +68,36 @@ impl SameOrigin {
     #[must_use]
     #[doc(alias = "CrossOriginProtection", alias = "CsrfLayer")]
     pub fn for_browsers() -> Self {
-        Self {
-            unsafe_methods: Some(true),
-            browsers_only: true,
-            ..Self::default()
-        }
+        Self::default()
     }
 
-    /// Creates the same protection as [`for_browsers`](Self::for_browsers), but only until you call
-    /// [`with_check_on_all_routes`](Self::with_check_on_all_routes). After that, a request with
-    /// neither header needs a CSRF token.
+    /// Creates the default protection, which is [`for_browsers`](Self::for_browsers).
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Sets whether a request with an unsafe method, or for a WebSocket, is refused with 403 before
-    /// any handler sees it, unless it is shown to come from the application. If the headers are
-    /// inconclusive, the request needs the CSRF token in the header `X-CSRF-Token`.
+    /// Sets what a request with neither `Sec-Fetch-Site` nor `Origin` needs in order to pass. By
+    /// default it needs nothing.
+    ///
+    /// ```
+    /// use session_http::{ApiClients, SameOrigin};
+    ///
+    /// let csrf = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
+    /// ```
+    #[must_use]
+    pub const fn with_api_clients(mut self, policy: ApiClients) -> Self {
+        self.api_clients = policy;
+        self
+    }
+
+    /// Turns the check before the handler off for every route. Sign-ins still make it themselves.
+    /// Each other handler that changes anything, or opens a WebSocket, must first call
+    /// `require_same_origin`.
     #[must_use]
     #[doc(alias = "csrf_protection")]
-    pub const fn with_check_on_all_routes(mut self, is_on: bool) -> Self {
-        self.unsafe_methods = Some(is_on);
+    pub const fn without_check_on_all_routes(mut self) -> Self {
+        self.is_left_to_handlers = true;
         self
     }
 
@@ -160,40 +182,21 @@ impl SameOrigin {
         self
     }
 
-    /// Sets whether an API client that sends neither `Sec-Fetch-Site` nor `Origin` needs no CSRF
-    /// token if its `Content-Type` is `application/json`: a page of another site cannot send that
-    /// without a CORS preflight (Fetch, "CORS-safelisted request-header"). Use this only if the
-    /// application grants CORS preflights to no other origins.
-    #[must_use]
-    #[doc(alias = "api_clients")]
-    pub const fn with_json_programs(mut self, json_clients: bool) -> Self {
-        self.json_clients = json_clients;
-        self
-    }
-
-    /// Adds the site's origin, and spells out the default so that equal settings compare equal.
     pub(crate) fn on_site(self, site: &Site) -> Self {
         Self {
-            unsafe_methods: Some(self.checks_all_routes()),
-            browsers_only: self.admits_api_clients(),
             site: Some(site.clone()),
             ..self
         }
     }
 
     /// Returns `true` if unsafe requests are checked before their handlers.
-    pub(crate) fn checks_all_routes(&self) -> bool {
-        self.unsafe_methods.unwrap_or(true)
-    }
-
-    /// Returns `true` if a request that no browser sent needs no CSRF token.
-    pub(super) const fn admits_api_clients(&self) -> bool {
-        self.browsers_only || self.unsafe_methods.is_none()
+    pub(crate) const fn checks_all_routes(&self) -> bool {
+        !self.is_left_to_handlers
     }
 
     /// Returns `true` if the application has turned the check off for a route that `other` checks.
     pub(crate) fn exempts_more(&self, other: &Self) -> bool {
-        self.unsafe_methods == Some(false)
+        self.is_left_to_handlers
             || self
                 .exemptions
                 .iter()
@@ -209,7 +212,6 @@ impl SameOrigin {
             .any(|origin| !other.origins.contains(origin))
             || (self.predicate.is_some() && self.predicate != other.predicate)
             || (self.behind_proxy && !other.behind_proxy)
-            || (self.json_clients && !other.json_clients && !other.browsers_only)
-            || (self.browsers_only && !other.browsers_only)
+            || self.api_clients > other.api_clients
     }
 }

@@ -5,7 +5,8 @@ use http::{Method, Request, StatusCode, request};
 use session_core::adapter::{HandlerOutcome, RequestOrigin};
 use session_core::{SessionError, SessionHandle, SignIn};
 use session_http::{
-    CookieOptions, CrossOrigin, OriginVerdict, Problem, RequestHead, SameOrigin, SameSite,
+    ApiClients, CookieOptions, CrossOrigin, OriginVerdict, Problem, RequestHead, SameOrigin,
+    SameSite,
 };
 
 use crate::world::{World, as_alice, own, sign_out, transport, with_token, write};
@@ -176,8 +177,8 @@ fn what_a_proxy_says_is_trusted_only_if_there_is_one() {
 
 #[test]
 fn an_api_client_may_send_json_without_a_csrf_token_if_the_application_allows_it() {
-    let strict = SameOrigin::new().with_check_on_all_routes(true);
-    let open = strict.clone().with_json_programs(true);
+    let strict = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
+    let open = strict.clone().with_api_clients(ApiClients::JsonOnly);
     let json = || post().header("content-type", "application/json");
     assert_eq!(judge(&strict, json()), UNPROVEN);
     assert_eq!(judge(&open, json()), ALLOWED);
@@ -211,7 +212,7 @@ fn unsafe_methods_and_sockets_get_the_csrf_check_if_the_application_wants_that()
     let guarded = |guard: &SameOrigin, method| guard.guards(RequestHead::from(&request(method)));
     let (off, on) = (
         SameOrigin::new(),
-        SameOrigin::new().with_check_on_all_routes(true),
+        SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken),
     );
     for method in ["POST", "PUT", "PATCH", "DELETE", "CONNECT", "PURGE"] {
         assert!(guarded(&on, method), "{method}");
@@ -236,7 +237,7 @@ async fn guarded(world: &World, request: request::Builder) -> Result<(), Problem
 /// SECURITY 45
 #[tokio::test]
 async fn a_csrf_token_in_the_header_proves_what_nothing_else_does() {
-    let guard = SameOrigin::new().with_check_on_all_routes(true);
+    let guard = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
     let world = World::with(transport().with_same_origin(guard));
     let token = world.signed_in("alice").await;
     let done = world.play(with_token(&token), async |_| {}).await;

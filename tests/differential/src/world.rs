@@ -140,7 +140,7 @@ pub(crate) fn transport(setup: &Setup, is_partitioned: bool) -> Transport {
     }
     if setup.has(Feature::OptIns) {
         cookie = cookie.with_cross_site_writes(true);
-        transport = transport.with_same_origin(SameOrigin::new().with_check_on_all_routes(false));
+        transport = transport.with_same_origin(SameOrigin::new().without_check_on_all_routes());
     }
     transport.with_cookie(cookie.build().unwrap())
 }

@@ -1,7 +1,7 @@
 //! Whole requests, from their head to the head of the response.
 
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode};
-use session_http::{OriginVerdict, RequestHead, SameOrigin, Site, Transport};
+use session_http::{ApiClients, OriginVerdict, RequestHead, SameOrigin, Site, Transport};
 
 use crate::{Application, wait};
 
@@ -18,7 +18,7 @@ pub fn requests(input: &[u8]) {
         let Some((request, has_credential)) = request(input, &application).await else {
             return;
         };
-        let guard = SameOrigin::new().with_check_on_all_routes(true);
+        let guard = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
         let site = Site::new("https://example.com").unwrap();
         let transport = Transport::for_site(&site).with_tokens(application.tokens.clone());
         let transport = transport.with_same_origin(guard);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::{Request, Response, StatusCode, request};
 use hyper::body::Incoming;
 use session_core::{SessionHandle, Verdict};
-use session_http::{Binding, CookieOptions, HeaderCarrier, Member, SameOrigin};
+use session_http::{ApiClients, Binding, CookieOptions, HeaderCarrier, Member, SameOrigin};
 use test_intercept::{Fault, Verb};
 use test_servers::DeviceKey;
 
@@ -42,7 +42,7 @@ const LIFE: u64 = 600;
 const OFFER: &str = "secure-session-registration";
 
 async fn world(given: Given) -> World {
-    let guard = SameOrigin::new().with_check_on_all_routes(true);
+    let guard = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
     let world = given.with(|transport, _| {
         let transport = transport
             .with_same_origin(guard)

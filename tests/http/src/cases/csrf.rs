@@ -2,7 +2,7 @@
 
 use http::{Request, StatusCode, request};
 use session_core::SessionError;
-use session_http::SameOrigin;
+use session_http::{ApiClients, SameOrigin};
 
 use crate::client::{assert_problem, cookie, detail, get, post, set_cookies, text, to, with};
 use crate::suite::Case;
@@ -46,7 +46,7 @@ async fn another_site_signs_nobody_in(given: Given) {
     assert_eq!(world.how_many("alice").await, 0);
 }
 
-/// Without `for_browsers`, a sign-in as `curl` or a test sends it is refused, and says why.
+/// Under `NeedCsrfToken`, a sign-in as `curl` or a test sends it is refused, and says why.
 async fn a_refused_sign_in_says_what_is_missing(given: Given) {
     let world = given.without_csrf_check().await;
     let enter = |request| world.play(request, as_alice);
@@ -60,7 +60,7 @@ async fn a_refused_sign_in_says_what_is_missing(given: Given) {
 
 /// SECURITY 45
 async fn the_csrf_check_refuses_before_the_handler_if_the_application_wants_that(given: Given) {
-    let guard = SameOrigin::new().with_check_on_all_routes(true);
+    let guard = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
     let world = given.with_csrf(guard).await;
     for request in foreign("/") {
         let response = world.play(request, never_reached);

@@ -2,7 +2,7 @@
 //! other hosts.
 
 use http::{Request, request};
-use session_http::SameOrigin;
+use session_http::{ApiClients, SameOrigin};
 
 use crate::client::{assert_problem, detail, get, to};
 use crate::suite::Case;
@@ -19,7 +19,9 @@ pub(super) fn cases() -> Vec<Case> {
 }
 
 async fn guarded(given: &Given, guard: SameOrigin) -> World {
-    given.with_csrf(guard.with_check_on_all_routes(true)).await
+    given
+        .with_csrf(guard.with_api_clients(ApiClients::NeedCsrfToken))
+        .await
 }
 
 fn from(origin: &str) -> request::Builder {

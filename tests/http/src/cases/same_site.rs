@@ -86,7 +86,7 @@ async fn a_cookie_for_all_sites_turns_csrf_protection_on(given: Given) {
 }
 
 async fn a_cookie_for_all_sites_does_without_csrf_protection_if_told_so(given: Given) {
-    let open = SameOrigin::new().with_check_on_all_routes(false);
+    let open = SameOrigin::new().without_check_on_all_routes();
     let world = given
         .with(|transport, _| for_all_sites(transport).with_same_origin(open))
         .await;

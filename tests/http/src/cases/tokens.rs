@@ -7,7 +7,7 @@ use hyper::body::Incoming;
 use serde_json::Value;
 use session_core::adapter::Presented;
 use session_core::{Clock, SystemClock};
-use session_http::SameOrigin;
+use session_http::{ApiClients, SameOrigin};
 use session_token::{Secret, SigningKey, TokenResponse, Tokens, TokensBuilder, Verifier};
 
 use crate::client::{assert_problem, cookie, get, json, post, set_cookies, text, with};
@@ -44,7 +44,7 @@ MC4CAQAwBQYDK2VwBCIEICpX437HoiG9K8UrlwgJHw8zwN3e0BpmrNYAtreZ4+wj
 
 /// An application with tokens, and with CSRF protection for all unsafe methods.
 pub(super) async fn world(given: Given) -> World {
-    let guard = SameOrigin::new().with_check_on_all_routes(true);
+    let guard = SameOrigin::new().with_api_clients(ApiClients::NeedCsrfToken);
     let world = given.with(|transport, tokens| {
         transport
             .with_same_origin(guard)

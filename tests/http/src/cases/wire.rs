@@ -45,7 +45,8 @@ async fn cookies_that_http_2_splits_are_all_read(given: Given) {
 
 /// SECURITY 45
 async fn over_http_2_the_csrf_check_compares_the_origin_with_the_authority(given: Given) {
-    let guard = session_http::SameOrigin::new().with_check_on_all_routes(true);
+    let guard =
+        session_http::SameOrigin::new().with_api_clients(session_http::ApiClients::NeedCsrfToken);
     let world = given
         .over_plain_http(|transport| transport.with_same_origin(guard))
         .await;
