@@ -10,6 +10,7 @@
 #![cfg(test)]
 
 mod options;
+mod pgsslrootcert;
 mod schemas;
 mod tls;
 mod waits;
