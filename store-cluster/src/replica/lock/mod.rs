@@ -29,9 +29,9 @@ mod voter;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
-use std::sync::Arc;
 
 use session_core::store::record::Revision;
+use session_core::store::tally::{Counted, Tally};
 use session_core::store::{Change, SessionId, Shard};
 use tokio::sync::oneshot;
 
@@ -57,8 +57,8 @@ pub(crate) struct Locks {
     releases: BTreeMap<u64, Release>,
     /// This node's messages to itself.
     inbox: VecDeque<LockMessage>,
-    /// Every queued write holds a clone, so the number of clones is the length of all queues.
-    queued: Arc<()>,
+    /// The writes that wait, in all queues together.
+    queued: Tally,
     electorate: Electorate,
     pub(crate) counts: LockCounts,
 }
@@ -145,7 +145,7 @@ struct Queued {
     intent: Intent,
     step: Step,
     confirmed: oneshot::Sender<()>,
-    _counted: Arc<()>,
+    _counted: Counted,
 }
 
 impl fmt::Debug for Queued {
@@ -202,7 +202,7 @@ impl Replica {
         if intent.kind == WriteKind::SingleUse && !self.has_quorum() {
             return Err(ReplicaError::NoQuorum);
         }
-        if Arc::strong_count(&self.locks.queued) > self.options.max_queued {
+        if self.locks.queued.count() >= self.options.max_queued {
             return Err(ReplicaError::QueueFull);
         }
 
@@ -215,7 +215,7 @@ impl Replica {
                 let _ = result.send(write(replica, now, effects));
             }),
             confirmed: confirmation,
-            _counted: Arc::clone(&self.locks.queued),
+            _counted: self.locks.queued.add(),
         };
 
         match intent.kind {
