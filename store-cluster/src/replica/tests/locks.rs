@@ -8,8 +8,7 @@ use session_core::store::{ApplyOutcome, Change, SessionId};
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::support::{NOW, create, frames, give, link, replica, talk};
-use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Presence, Replica, ReplicaError};
-use crate::wire::{LOCKS, Message, Protocol, VERSION};
+use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Replica, ReplicaError};
 
 /// Creates linked replicas, and a session that all have.
 fn cluster<const N: usize>() -> ([Replica; N], SessionId) {
@@ -51,16 +50,6 @@ fn pass(from: &mut Replica, to: &mut Replica) -> usize {
         give(to, from.me(), frame).unwrap();
     }
     frames.len()
-}
-
-/// Links two replicas as if one were of a release without locks.
-fn link_as_old(one: &mut Replica, other: &mut Replica) {
-    let protocol = Protocol {
-        version: VERSION,
-        level: LOCKS - 1,
-    };
-    one.linked(other.me(), protocol, &mut Effects::new());
-    other.linked(one.me(), protocol, &mut Effects::new());
 }
 
 fn set(value: &str) -> Change {
@@ -332,38 +321,4 @@ fn a_requester_fetches_what_a_voter_has_from_a_node_that_hangs() {
 
     assert!(!has_won(write));
     assert_eq!(value(&x, id), Some("1"));
-}
-
-#[test]
-fn a_node_of_a_release_without_locks_is_neither_asked_nor_awaited() {
-    let ([mut x, mut y], id) = cluster();
-    let mut old = replica(3);
-    link_as_old(&mut x, &mut old);
-    talk(&mut x, &mut old);
-
-    let write = guarded(&mut x, NOW, id, "1");
-    talk(&mut x, &mut y);
-    assert!(has_won(write));
-
-    for frame in talk(&mut x, &mut old) {
-        let (_, message) = Message::read(frame[4], &frame[6..]).unwrap().unwrap();
-        assert!(message.level() < LOCKS);
-    }
-    assert_eq!(value(&old, id), Some("1"));
-}
-
-#[test]
-fn a_node_that_only_an_old_release_relays_to_is_not_awaited() {
-    let ([mut x], id) = cluster();
-    let [mut relay, mut beyond] = [2, 3].map(replica);
-    link_as_old(&mut x, &mut relay);
-    link_as_old(&mut beyond, &mut relay);
-    x.set_presence(beyond.me(), Presence::Up, &mut Effects::new());
-    tick(&mut x, 0);
-
-    talk(&mut beyond, &mut relay);
-    talk(&mut x, &mut relay);
-    assert!(x.reached().contains(&beyond.me()));
-
-    assert!(!x.must_wait(NOW, Intent::of_change(id, &set("1").single_use())));
 }
