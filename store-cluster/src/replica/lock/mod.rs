@@ -21,8 +21,10 @@
 //!   is the time before which the requester must write. So an unconfirmed write that arrives late
 //!   overwrites nothing that was decided without it, whatever the wall clocks say.
 //!
-//! `requester.rs` and `voter.rs` have the two roles, and `quorum.rs` says whose votes are needed.
+//! `requester.rs` and `voter.rs` have the two roles. `electorate.rs` says who votes, and
+//! `quorum.rs` which votes are enough.
 
+mod electorate;
 mod quorum;
 mod requester;
 mod voter;
@@ -35,7 +37,8 @@ use session_core::store::tally::{Counted, Tally};
 use session_core::store::{Change, SessionId, Shard};
 use tokio::sync::oneshot;
 
-use self::quorum::Electorate;
+use self::electorate::Electorate;
+use self::quorum::is_quorum;
 use self::requester::{Release, Request};
 use self::voter::Vote;
 use super::Replica;
@@ -172,7 +175,7 @@ impl Replica {
             WriteKind::Touch => false,
             WriteKind::Plain => self.is_vote_away(intent.shard),
             kind @ (WriteKind::Conditional | WriteKind::SingleUse) => {
-                let is_alone = self.is_quorum(kind, |voter| voter == self.me());
+                let is_alone = is_quorum(kind, self.ballots(|voter| voter == self.me()));
                 !is_alone || self.is_vote_away(intent.shard)
             }
         };

@@ -6,6 +6,7 @@ use std::time::Duration;
 use session_core::store::Shard;
 use tokio::sync::oneshot;
 
+use super::quorum::is_quorum;
 use super::{Queued, WriteKind};
 use crate::replica::{Effects, Now, Replica};
 use crate::state::{Incarnation, VersionVector};
@@ -258,7 +259,8 @@ impl Replica {
 
     /// Removes the writes that have enough votes from a request.
     fn take_runnable(&self, now: Now, request: &mut Request) -> Vec<Queued> {
-        if !self.is_quorum(WriteKind::Conditional, |voter| request.has_vote(voter)) {
+        let ballots = self.ballots(|voter| request.has_vote(voter));
+        if !is_quorum(WriteKind::Conditional, ballots) {
             return Vec::new();
         }
 
@@ -270,7 +272,8 @@ impl Replica {
             return Vec::new();
         }
 
-        let may_use_once = self.is_quorum(WriteKind::SingleUse, |voter| request.has_vote(voter));
+        let ballots = self.ballots(|voter| request.has_vote(voter));
+        let may_use_once = is_quorum(WriteKind::SingleUse, ballots);
         let may_run =
             |write: &mut Queued| may_use_once || write.intent.kind != WriteKind::SingleUse;
         request.writes.extract_if(.., may_run).collect()
@@ -351,8 +354,8 @@ impl Replica {
 
         let mut waiting = Vec::new();
         for (kind, caller) in callers {
-            let is_hopeless = is_any_lost && !self.is_quorum(kind, may_confirm);
-            if is_unanimous || self.is_quorum(kind, has_confirmed) {
+            let is_hopeless = is_any_lost && !is_quorum(kind, self.ballots(may_confirm));
+            if is_unanimous || is_quorum(kind, self.ballots(has_confirmed)) {
                 // The caller may have been dropped.
                 let _ = caller.send(());
             } else if !is_hopeless && !caller.is_closed() {

@@ -8,7 +8,7 @@ use session_core::store::{ApplyOutcome, Change, SessionId};
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::support::{NOW, create, frames, give, link, replica, talk};
-use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Replica, ReplicaError};
+use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Presence, Replica, ReplicaError};
 
 /// Creates linked replicas, and a session that all have.
 fn cluster<const N: usize>() -> ([Replica; N], SessionId) {
@@ -321,4 +321,29 @@ fn a_requester_fetches_what_a_voter_has_from_a_node_that_hangs() {
 
     assert!(!has_won(write));
     assert_eq!(value(&x, id), Some("1"));
+}
+
+/// Lets a node notice that it has lost a peer.
+fn lose(at: &mut Replica, peer: &Replica) {
+    at.unlinked(peer.me(), &mut Effects::new());
+    at.set_presence(peer.me(), Presence::Down, &mut Effects::new());
+    tick(at, 1);
+}
+
+#[test]
+fn a_minority_that_notices_its_losses_one_by_one_writes_nobody_off() {
+    // All have just joined, so absent voters would be written off early.
+    let ([mut x, mut y, beyond @ ..], _) = cluster::<5>();
+    tick(&mut x, 0);
+
+    for (peer, byte) in beyond.iter().zip(8..) {
+        lose(&mut x, peer);
+        lose(&mut y, peer);
+        create(&mut y, byte);
+        talk(&mut x, &mut y);
+        tick(&mut x, 1);
+    }
+
+    assert!(beyond.iter().all(|peer| x.is_absent_voter(peer.me())));
+    assert!(!x.has_quorum());
 }

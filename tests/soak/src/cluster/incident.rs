@@ -23,6 +23,10 @@ const OPTIONS: &[&str] = &["--expect", "2", "--timeout", "5"];
 const TOMBSTONE: Duration = Duration::from_secs(150);
 /// A time in which a node dials every address that it knows, several times.
 const DIALLING: Duration = Duration::from_secs(25);
+/// The time between two replacements of a host: too short for a lost one to be overdue.
+const REPLACING: Duration = Duration::from_secs(8);
+/// A time in which a node notices a partition, and would write the others off.
+const WRITE_OFF: Duration = Duration::from_secs(35);
 /// A minute, as a clock's offset.
 const MINUTE: i64 = 60_000;
 
@@ -47,6 +51,8 @@ pub enum Incident {
     LinkMissing,
     /// Only small packets reach a node.
     LargePacketsVanish,
+    /// Every eight seconds, a host is switched off and a node with a new name takes its place.
+    HostsReplaced,
 }
 
 /// Plays each incident on a network of its own, with `program` as what a node is, and prints the
@@ -78,6 +84,7 @@ impl Incident {
             Self::HalvesMeet => halves_meet(cluster).boxed_local(),
             Self::LinkMissing => link_missing(cluster).boxed_local(),
             Self::LargePacketsVanish => large_packets_vanish(cluster).boxed_local(),
+            Self::HostsReplaced => hosts_replaced(cluster).boxed_local(),
         };
 
         let outcome = story.await.and_then(|()| {
@@ -106,6 +113,7 @@ impl Incident {
                 production.into_iter().chain(staging).collect()
             }
             Self::HalvesMeet => one_cluster(4),
+            Self::HostsReplaced => one_cluster(8),
             _ => one_cluster(3),
         }
     }
@@ -358,6 +366,40 @@ async fn large_packets_vanish(cluster: &Cluster) -> Result<(), String> {
     cluster.spread().await?;
     cluster.refuse(&ALL, &[id]).await?;
     cluster.serve(&ALL, &[stays]).await
+}
+
+/// Hosts that vanish without leaving never outvote the living. A partitioned node has no quorum.
+async fn hosts_replaced(cluster: &Cluster) -> Result<(), String> {
+    let hosts: Vec<_> = cluster.nodes().collect();
+    cluster.start_together(&ALL).await?;
+
+    for window in hosts.windows(4) {
+        let (old, new) = (window[0], window[3]);
+        cluster.spawn(new)?;
+        cluster.until_joined(window).await?;
+
+        // Its packets are dropped first, so that nobody sees its port close.
+        cluster.partition(&[old], &hosts[old + 1..]).await?;
+        cluster.kill(old).await?;
+        sleep(REPLACING).await;
+    }
+
+    let living = &hosts[hosts.len() - 3..];
+    let has_quorum = |health: &Health| health.metrics["quorum"] == 1;
+    sleep(REPLACING).await;
+    for &node in living {
+        cluster.until(node, "has the quorum", has_quorum).await?;
+    }
+
+    let (alone, others) = living.split_at(1);
+    cluster.partition(alone, others).await?;
+    sleep(WRITE_OFF).await;
+    let health = cluster.health(alone[0]).await?;
+    ensure(!has_quorum(&health), "a partitioned node has the quorum")?;
+    for &node in others {
+        cluster.until(node, "keeps the quorum", has_quorum).await?;
+    }
+    Ok(())
 }
 
 /// Waits until all nodes have joined, and none has a warning left.
