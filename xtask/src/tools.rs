@@ -82,6 +82,12 @@ pub(crate) const CHROMIUM: Tool = Tool::debian(
 /// Another browser.
 pub(crate) const FIREFOX: Tool = Tool::debian("firefox-esr", &["firefox-esr", "firefox"]);
 
+/// The engine of Safari, with its driver.
+pub(crate) const WEBKIT: Tool = Tool::debian("webkit2gtk-driver", &["WebKitWebDriver"]);
+
+/// A display for [`WEBKIT`].
+pub(crate) const XVFB: Tool = Tool::debian("xvfb", &["Xvfb"]);
+
 /// htmx 2 and 4, as pages load them.
 pub(crate) const HTMX: Tool = Tool {
     name: "django-htmx",

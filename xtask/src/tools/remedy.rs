@@ -50,6 +50,7 @@ fn on_fedora(package: &str) -> &str {
         "postgresql" => "postgresql-server",
         "procps" => "procps-ng",
         "redis-server" => "valkey-compat-redis",
+        "xvfb" => "xorg-x11-server-Xvfb",
         same => same,
     }
 }
