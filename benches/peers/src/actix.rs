@@ -82,7 +82,9 @@ fn site<S: SessionStore + 'static>(
     serve_actix!(setup.workers, move || {
         let with_users = web::scope("/user")
             .wrap(IdentityMiddleware::default())
-            .route("/start", web::get().to(sign_in))
+            .route("/start", web::get().to(sign_in_and_start))
+            .route("/sign-in", web::get().to(sign_in))
+            .route("/attempt", web::get().to(sign_in))
             .route("/end", web::get().to(sign_out))
             .route("/read", web::get().to(user_read))
             .route("/count", web::get().to(user_count));
@@ -116,12 +118,17 @@ async fn count(session: Session) -> String {
     visits.to_string()
 }
 
-async fn sign_in(
+async fn sign_in(request: HttpRequest) -> &'static str {
+    Identity::login(&request.extensions(), User::next().id).unwrap();
+    ""
+}
+
+async fn sign_in_and_start(
     request: HttpRequest,
     session: Session,
     payload: web::Data<Payload>,
 ) -> &'static str {
-    Identity::login(&request.extensions(), User::next().id).unwrap();
+    sign_in(request).await;
     start(session, payload).await
 }
 

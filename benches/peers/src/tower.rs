@@ -159,6 +159,8 @@ macro_rules! subject {
             let sessions = SessionManagerLayer::new(store);
             let with_users = Router::new()
                 .route("/user/start", get(sign_in))
+                .route("/user/sign-in", get(log_in))
+                .route("/user/attempt", get(log_in))
                 .route("/user/end", get(log_out))
                 .route("/user/read", get(user_read))
                 .route("/user/count", get(user_count))

@@ -12,7 +12,9 @@ use super::browser::Browser;
 use super::client::{Client as _, Http1};
 use super::delay::delayed;
 use super::network::serve;
-use super::{HTTP, HttpLength, Site, SiteSetup, Tier, User, concurrent, quiet};
+use super::{
+    HTTP, HttpLength, Site, SiteSetup, Tier, User, cart_route, concurrent, quiet, sign_in,
+};
 use crate::group::Filter;
 use crate::statistics::{median, shown, turns};
 use crate::stopwatch::Stopwatch;
@@ -30,7 +32,7 @@ const PAUSE: Duration = Duration::from_secs(61);
 pub(super) const REFERENCE: &str = "tower-sessions";
 
 /// The columns of the tables.
-const PAGES: [&str; 18] = [
+const PAGES: [&str; 20] = [
     "read",
     "read after a pause",
     "first write",
@@ -48,6 +50,8 @@ const PAGES: [&str; 18] = [
     "token refresh",
     quiet::READ,
     quiet::WRITE,
+    quiet::SIGN_IN,
+    quiet::LIMITED_SIGN_IN,
     quiet::LATE_READ,
 ];
 
@@ -272,11 +276,11 @@ async fn visit(
         times.entry(page).or_default().push(watch.seconds());
         body
     };
-    let (cart, update) = match site.role {
-        Role::Ours => ("/visit/start", "/visit/update"),
-        Role::Floor | Role::Peer => ("/start", "/count"),
+    let update = match site.role {
+        Role::Ours => "/visit/update",
+        Role::Floor | Role::Peer => "/count",
     };
-    get("first write", cart).await;
+    get("first write", cart_route(site.role)).await;
     if site.has_users {
         get("sign-in", "/user/start").await;
         get("first page", "/user/read").await;
@@ -300,7 +304,7 @@ async fn visit(
         get("sign-out", "/user/end").await;
 
         let (sign_in, page) = match site.role {
-            Role::Ours => ("/visit/sign-in", "/visit/page"),
+            Role::Ours => (sign_in::PLAIN, "/visit/page"),
             Role::Floor | Role::Peer => ("/user/start", "/user/read"),
         };
         get("sign-in, no cart", sign_in).await;

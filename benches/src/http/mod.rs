@@ -53,8 +53,9 @@ pub const HTTP: &str = "http";
 ///
 /// `GET /start` creates a user's session with a [`Payload`], `/read` returns its
 /// [`COUNTER`](crate::COUNTER), `/count` adds one to the counter and returns it, and `/ignore` does
-/// not use the session. The routes below `/user` do the same for the current [`User`], and
-/// `/user/end` signs out.
+/// not use the session. The routes below `/user` do the same for the current [`User`].
+/// `/user/sign-in` only signs in, `/user/attempt` does so under a limit on attempts if the library
+/// has one, and `/user/end` signs out.
 pub struct Site {
     /// Its name in tables.
     pub name: &'static str,
@@ -242,6 +243,14 @@ const CONNECTIONS: usize = 32;
 /// The route that creates the session for a route.
 fn start_of(route: &str) -> String {
     format!("{}/start", route.rsplit_once('/').unwrap().0)
+}
+
+/// The route that gives an anonymous visitor a session. Our `/start` also signs in.
+const fn cart_route(role: Role) -> &'static str {
+    match role {
+        Role::Ours => "/visit/start",
+        Role::Floor | Role::Peer => "/start",
+    }
 }
 
 /// The length of a run.

@@ -10,12 +10,14 @@ use super::browser::Browser;
 use super::client::{Client as _, Http1};
 use super::distance::{Times, readers};
 use super::network::serve;
-use super::{HttpLength, Site, SiteSetup};
+use super::{HttpLength, Site, SiteSetup, sign_in};
 use crate::statistics::turns;
 use crate::stopwatch::Stopwatch;
 
 pub(super) const READ: &str = "read, quiet for 1 s";
 pub(super) const WRITE: &str = "write, quiet for 1 s";
+pub(super) const SIGN_IN: &str = "sign-in, quiet for 1 s";
+pub(super) const LIMITED_SIGN_IN: &str = "sign-in with a limit, quiet for 1 s";
 pub(super) const LATE_READ: &str = "read, quiet for 45 s";
 
 /// The number of servers of each site. They share a pause, and each yields one time after it.
@@ -34,7 +36,13 @@ pub(super) async fn compare(
     let mut visitors = join_all(sites.iter().copied().map(start)).await;
 
     let rounds = length.visits.min(ROUNDS);
-    let mut pages = [(1, READ, "/read"), (1, WRITE, "/count")].repeat(rounds);
+    let mut pages = [
+        (1, READ, "/read"),
+        (1, WRITE, "/count"),
+        (1, SIGN_IN, sign_in::PLAIN),
+        (1, LIMITED_SIGN_IN, sign_in::WITH_ATTEMPT),
+    ]
+    .repeat(rounds);
     if length.pauses {
         pages.extend([(45, LATE_READ, "/read")].repeat(rounds));
     }
@@ -43,6 +51,9 @@ pub(super) async fn compare(
     for ((pause, page, route), round) in pages.into_iter().zip(0..) {
         sleep(Duration::from_secs(pause)).await;
         for at in turns(sites.len(), SERVERS, seed ^ round) {
+            if !sites[at].has(route) {
+                continue;
+            }
             visitors[at].rotate_left(1);
             let seconds = visitors[at][0].get(route).await;
             times[at].entry(page).or_default().push(seconds);
@@ -65,17 +76,26 @@ impl Visitor {
 
         // Each connection prepares its statements.
         for _ in 0..5 {
-            visitor.get("/count").await;
+            for route in ["/count", sign_in::PLAIN, sign_in::WITH_ATTEMPT] {
+                if site.has(route) {
+                    visitor.get(route).await;
+                }
+            }
         }
         visitor
     }
 
-    /// Returns the seconds of a request.
+    /// Returns the seconds of a request. A sign-in comes from a browser without a session.
     async fn get(&mut self, route: &str) -> f64 {
         let mut client = Http1::connect(self.server).await;
+        let browser = if sign_in::ROUTES.contains(&route) {
+            &mut Browser::new()
+        } else {
+            &mut self.browser
+        };
 
         let watch = Stopwatch::start();
-        client.get(&mut self.browser, route).await;
+        client.get(browser, route).await;
         watch.seconds()
     }
 }

@@ -7,18 +7,36 @@ use futures_util::future::join_all;
 use super::browser::{Browser, Shape};
 use super::client::{Client as _, Http1};
 use super::network::{on_own_thread, serve};
-use super::{CONNECTIONS, HTTP, HttpLength, Site, SiteRow, SiteSetup, Tier};
+use super::{CONNECTIONS, HTTP, HttpLength, Site, SiteRow, SiteSetup, Tier, cart_route};
 use crate::group::{Filter, Service};
 use crate::statistics::{percentile, turns};
 use crate::stopwatch::Stopwatch;
 
+/// Signs a new user in, and does nothing else.
+pub(super) const PLAIN: &str = "/user/sign-in";
+/// The same for a visitor who has a session. The query only names the row.
+const WITH_CART: &str = "/user/sign-in?cart";
+/// Signs in, and then fills the session.
+const WITH_WRITE: &str = "/user/start";
+/// The tutorial's sign-in, which calls `count_attempt`. The peers have no such limit.
+pub(super) const WITH_ATTEMPT: &str = "/user/attempt";
+const SIGN_OUT: &str = "/user/end";
+
 /// The routes that sign in and out.
-pub(super) const ROUTES: [&str; 2] = ["/user/start", "/user/end"];
+pub(super) const ROUTES: [&str; 5] = [PLAIN, WITH_CART, WITH_WRITE, WITH_ATTEMPT, SIGN_OUT];
+
+/// The sign-ins, with their names in filters. A sign-out is measured after `write`.
+const SIGN_INS: [(&str, &str); 4] = [
+    ("plain", PLAIN),
+    ("cart", WITH_CART),
+    ("write", WITH_WRITE),
+    ("attempt", WITH_ATTEMPT),
+];
 
 /// The number of users on each connection in a turn.
 const USERS: usize = 8;
 
-/// Measures the sites that a filter such as `http/sign-in/redis` selects.
+/// Measures what a filter such as `http/sign-in/redis` or `http/sign-in/mysql/cart` selects.
 pub(super) async fn measure(
     sites: &[Site],
     filter: &Filter,
@@ -28,7 +46,12 @@ pub(super) async fn measure(
 ) -> Vec<SiteRow> {
     let mut rows = Vec::new();
     for tier in [Tier::Memory, Tier::Redis, Tier::Postgres, Tier::MySql] {
-        if !filter.chooses(&[HTTP, "sign-in", &format!("{tier:?}")]) {
+        let routes: Vec<_> = SIGN_INS
+            .into_iter()
+            .filter(|(name, _)| filter.chooses(&[HTTP, "sign-in", &format!("{tier:?}"), name]))
+            .map(|(_, route)| route)
+            .collect();
+        if routes.is_empty() {
             continue;
         }
         eprintln!("{HTTP}: sign-ins, {tier:?}");
@@ -46,7 +69,7 @@ pub(super) async fn measure(
                 setup.redis = redis.url();
                 servers.push(redis);
             }
-            cases.push(Case::new(site, serve(site, &setup).await));
+            cases.push(Case::new(site, serve(site, &setup).await, &routes));
         }
 
         rows.extend(on_own_thread(async move || compare(cases, length, seed).await).await);
@@ -64,43 +87,54 @@ async fn compare(mut cases: Vec<Case>, length: HttpLength, seed: u64) -> Vec<Sit
         cases[at].take_turn().await;
     }
 
-    let routes = cases
+    cases
         .into_iter()
-        .flat_map(|case| [case.sign_in, case.sign_out]);
-    routes.map(Timings::into_row).collect()
+        .flat_map(|case| case.sign_ins.into_iter().chain([case.sign_out]))
+        .filter(|timings| !timings.latencies.is_empty())
+        .map(Timings::into_row)
+        .collect()
 }
 
 /// A site, and its results so far.
 #[derive(Clone)]
 struct Case {
     address: SocketAddr,
-    sign_in: Timings,
+    sign_ins: Vec<Timings>,
     sign_out: Timings,
 }
 
 impl Case {
-    fn new(site: &Site, address: SocketAddr) -> Self {
-        let [sign_in, sign_out] = ROUTES.map(|route| Timings {
+    fn new(site: &Site, address: SocketAddr, sign_ins: &[&'static str]) -> Self {
+        let timings = |route| Timings {
             row: SiteRow::new(site, route, Shape::Http1),
             latencies: Vec::new(),
-        });
+        };
         Self {
             address,
-            sign_in,
-            sign_out,
+            sign_ins: sign_ins.iter().copied().map(timings).collect(),
+            sign_out: timings(SIGN_OUT),
         }
     }
 
     async fn take_turn(&mut self) {
-        let connecting = (0..CONNECTIONS).map(|_| Connection::open(self.address));
-        let mut connections = join_all(connecting).await;
+        for sign_in in &mut self.sign_ins {
+            let connecting = (0..CONNECTIONS).map(|_| Connection::open(self.address));
+            let mut connections = join_all(connecting).await;
 
-        self.sign_in.add_round(&mut connections).await;
+            if sign_in.row.route == WITH_CART {
+                get_all(&mut connections, cart_route(sign_in.row.role)).await;
+            }
+            sign_in.add_round(&mut connections).await;
 
-        // A cookie's first use costs more, and is no part of either result.
-        get_all(&mut connections, "/user/read").await;
-
-        self.sign_out.add_round(&mut connections).await;
+            if sign_in.row.route == WITH_WRITE {
+                // A cookie's first use costs more, and is no part of either result.
+                get_all(&mut connections, "/user/read").await;
+                self.sign_out.add_round(&mut connections).await;
+            } else {
+                // The store should not grow from turn to turn.
+                get_all(&mut connections, SIGN_OUT).await;
+            }
+        }
     }
 }
 

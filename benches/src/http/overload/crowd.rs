@@ -15,9 +15,9 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 
-use crate::http::CONNECTIONS;
 use crate::http::browser::{Browser, Shape};
 use crate::http::client::TIMEOUT;
+use crate::http::{CONNECTIONS, cart_route};
 use crate::subject::Role;
 
 /// The users who stay signed in. They write in turn, so that one user's writes do not race.
@@ -79,10 +79,7 @@ impl Crowd {
         let mut crowd = Self {
             // As a server does, once for a connection.
             router: router.with_state(()),
-            visitors_route: match role {
-                Role::Ours => "/visit/start",
-                Role::Floor | Role::Peer => "/start",
-            },
+            visitors_route: cart_route(role),
             regulars: Vec::new(),
             writes: AtomicUsize::default(),
             leavers: Mutex::default(),
