@@ -1,4 +1,5 @@
--- The same with a mark that needs no MD5, which a server in FIPS mode refuses.
+-- Waits for other sign-ins of a subject. Returns the time after that, or nothing if the subject was revoked or its
+-- sessions have changed since they were read.
 CREATE OR REPLACE FUNCTION {lock_subject_2}(
     test_clock bigint,
     owner text,
@@ -15,7 +16,7 @@ BEGIN
     IF ticket_fence IS NULL
         OR EXISTS (SELECT FROM {fences} WHERE subject = owner AND fence <> ticket_fence)
         OR seen <> (
-            SELECT {mark_2} FROM {records}
+            SELECT {mark} FROM {records}
             WHERE subject = owner AND ended_at IS NULL AND instant < {expiry}
         )
     THEN
@@ -24,9 +25,9 @@ BEGIN
 END
 $$;
 
--- Whoever was allowed to call the old function may call this one.
+-- Whoever may sign users out may call this function too, so that an upgrade needs no new grant.
 EXECUTE (
     SELECT coalesce(string_agg(format('GRANT EXECUTE ON FUNCTION {lock_subject_2} TO %s', grantee::regrole), '; '), 'SELECT')
     FROM pg_proc, aclexplode(proacl)
-    WHERE pg_proc.oid = '{lock_subject}'::regproc AND grantee <> 0
+    WHERE pg_proc.oid = '{revoke}'::regproc AND grantee <> 0
 )

@@ -8,6 +8,6 @@ WITH clock AS MATERIALIZED (
     WHERE subject = $1 AND ended_at IS NULL
 )
 SELECT {columns}, beginning, clock.instant, id,
-    (SELECT {mark_2} FROM found WHERE instant < {expiry}),
+    (SELECT {mark} FROM found WHERE instant < {expiry}),
     (SELECT fence FROM {fences} WHERE subject = $1)
 FROM clock LEFT JOIN found ON true
