@@ -2,7 +2,8 @@
 //! an outage, until somebody fixes it.
 
 use futures_util::future::join_all;
-use session_core::store::{Applied, Change, ErrorKind, SessionStore, Subject};
+use session_core::store::{Applied, Change, ErrorKind, Remember, SessionStore, Subject};
+use store_mysql::sqlx::Executor as _;
 use test_servers::MySqlServer;
 use test_support::sessions::{live, load_error};
 
@@ -43,6 +44,20 @@ async fn nothing_is_written_to_a_read_only_server() {
             assert_eq!(live(store, id).await, seen);
         }
     }
+}
+
+/// The connection was just in use, so the pool does not check it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sign_out_is_not_written_to_a_server_that_has_just_become_read_only() {
+    let server = MySqlServer::start(&[]);
+    let root = open(&server).await;
+    let mut admin = run(&server, "DO 0").await;
+    let id = visitor(&root, HOUR).await;
+
+    admin.execute("SET GLOBAL read_only = 1").await.unwrap();
+    let refused = root.delete(id, Remember::Id).await;
+    assert_eq!(refused.unwrap_err().applied(), Applied::No);
+    assert!(live(&root, id).await.is_some());
 }
 
 /// A connection keeps the privileges that it had when it was opened.

@@ -227,8 +227,8 @@ impl<D: Database> DatabaseStore<D> {
         deadline: Deadline,
     ) -> Result<(Vec<Row>, Timestamp), StoreError> {
         let reading = retry(|| async {
-            let (mut transaction, now) = self.begin(&[]).await?;
-            Ok((steps::read(&mut transaction, &select).await?, now))
+            let mut transaction = self.database.begin(&[]).await?;
+            steps::read(&mut transaction, &select, &self.facts.clock).await
         });
         let read = within(self.facts.name, deadline, Box::pin(reading)).await;
         read.map_err(StoreError::in_use)
