@@ -1,9 +1,12 @@
 //! Two people with the same cookie: the owner can always put the thief out.
 
-use session_core::adapter::{HandlerOutcome, Presented};
-use session_core::{ReusePolicy, SessionError, SessionHandle, TokenFormat};
+use std::time::Duration;
 
-use crate::support::{World, assert_fails};
+use session_core::adapter::{HandlerOutcome, Presented};
+use session_core::{ReusePolicy, SessionError, SessionHandle, TokenFormat, Verdict};
+use test_intercept::Fault;
+
+use crate::support::{Jar, World, assert_fails};
 
 /// A thief who renewed first must not survive the owner's sign-out, nor the owner's next sign-in.
 #[tokio::test]
@@ -70,24 +73,101 @@ async fn a_replaced_cookie_still_signs_out_after_a_write() {
     }
 }
 
-#[tokio::test]
-async fn a_sign_out_finds_the_thief_behind_two_sessions_of_a_visitor() {
-    let world = World::new();
-    let mut owner = world.signed_in("alice").await;
+/// Returns the jars of Alice and of a thief, who has renewed her cookie two minutes ago.
+async fn after_theft(world: &World) -> (Jar, Jar) {
+    let owner = world.signed_in("alice").await;
     let mut thief = owner.clone();
     world.renew(&mut thief).await;
     assert_eq!(world.who(&mut thief).await.as_deref(), Some("alice"));
 
     world.pass(120);
-    world.write(&mut owner, "visits", 1).await;
+    (owner, thief)
+}
 
-    // The response to this renewal is lost, so the next write begins another session.
-    world.renew(&mut owner.clone()).await;
-    world.pass(120);
-    world.write(&mut owner, "visits", 1).await;
+/// What can happen in the owner's browser between a theft and her sign-out.
+#[derive(Clone, Copy, Debug)]
+enum Meanwhile {
+    Nothing,
+    SignIn,
+    TwoUsersBeginToSignIn,
+    WebView,
+}
 
-    world.sign_out(&mut owner).await;
-    assert_eq!(world.who(&mut thief).await, None);
+#[tokio::test]
+async fn a_sign_out_finds_the_thief_behind_the_later_sessions_of_the_browser() {
+    use Meanwhile::{Nothing, SignIn, TwoUsersBeginToSignIn, WebView};
+
+    for meanwhile in [Nothing, SignIn, TwoUsersBeginToSignIn, WebView] {
+        for visits in 0..3 {
+            let world = World::new();
+            let mut phone = world.signed_in("alice").await;
+            let (mut owner, mut thief) = after_theft(&world).await;
+
+            for visit in 0..visits {
+                if visit > 0 {
+                    // The response to this renewal is lost, so the write begins another session.
+                    world.renew(&mut owner.clone()).await;
+                    world.pass(120);
+                }
+                world.write(&mut owner, "visits", 1).await;
+            }
+
+            match meanwhile {
+                Nothing => {}
+                SignIn => _ = world.sign_in(&mut owner, "alice").await,
+                TwoUsersBeginToSignIn => {
+                    world.keep_ticket(&mut owner, "bob").await;
+                    world.keep_ticket(&mut owner, "alice").await;
+                }
+                WebView => open_web_view(&world, &phone, &mut owner).await,
+            }
+            world.sign_out(&mut owner).await;
+
+            let case = format!("{meanwhile:?} after {visits} visits");
+            assert_eq!(world.who(&mut thief).await, None, "{case}");
+            assert!(world.who(&mut phone).await.is_some(), "{case}");
+        }
+    }
+}
+
+async fn open_web_view(world: &World, phone: &Jar, browser: &mut Jar) {
+    let code = world.request(phone).web_view_code().await.unwrap();
+    let open = async |session: &SessionHandle| session.open_web_view(&code).await;
+    world.handle(browser, open).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_web_view_with_an_outdated_cookie_of_its_own_phone_signs_nobody_out() {
+    for has_written in [false, true] {
+        let world = World::new();
+        let (mut view, mut phone) = after_theft(&world).await;
+        if has_written {
+            world.write(&mut view, "visits", 1).await;
+        }
+
+        open_web_view(&world, &phone, &mut view).await;
+        assert!(world.who(&mut view).await.is_some());
+        assert!(world.who(&mut phone).await.is_some());
+    }
+}
+
+/// SECURITY 142
+#[tokio::test(start_paused = true)]
+async fn a_sign_out_that_fails_to_end_the_orphaned_session_says_so_and_is_retried() {
+    // The calls that load and end the visitor's session come first.
+    for good_calls in [2, 3] {
+        let world = World::with(|builder| builder.background_writes(true).cleanup_interval(None));
+        let (mut owner, mut thief) = after_theft(&world).await;
+        world.write(&mut owner, "visits", 1).await;
+
+        world.store.fail_after(good_calls, Fault::Refused);
+        assert_fails!(world.request(&owner).sign_out().await, Store(_));
+        assert_eq!(world.verdict(&owner).await, Verdict::Unknown);
+        assert_eq!(world.verdict(&thief).await, Verdict::Accepted);
+
+        tokio::time::sleep(Duration::from_secs(16)).await;
+        assert_eq!(world.who(&mut thief).await, None);
+    }
 }
 
 /// Of two who share a cookie, whoever signs out all others first is the one who stays; the other
