@@ -14,6 +14,7 @@ include!("../adapters/poem/middleware.rs");
 /// The differences that the manual lists: Poem's server polls a failed connection again.
 const UNSUPPORTED: &[&str] = &[
     "of_a_request_whose_client_went_away_nothing_is_committed",
+    "a_factor_whose_client_has_gone_away_signs_nobody_out",
     "a_body_that_fails_changes_nothing_that_was_committed",
 ];
 

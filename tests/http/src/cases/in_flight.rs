@@ -27,6 +27,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_handler_that_has_taken_a_value_goes_on_when_its_client_goes_away,
         a_handler_that_has_spent_a_link_goes_on_when_its_client_goes_away,
         a_change_of_password_goes_on_when_its_client_goes_away,
+        a_factor_whose_client_has_gone_away_signs_nobody_out,
         a_clone_that_outlives_the_response_can_no_longer_write,
         a_user_stays_signed_in_until_their_upload_ends,
         a_script_that_polls_keeps_nobody_signed_in,
@@ -239,6 +240,32 @@ async fn a_change_of_password_goes_on_when_its_client_goes_away(given: Given) {
 
     assert_eq!(world.db.change("alice", |_| {}).password_hash, "new");
     assert_eq!(world.how_many("alice").await, 1);
+}
+
+async fn a_factor_whose_client_has_gone_away_signs_nobody_out(given: Given) {
+    let world = given.with_users().world().await;
+    for is_first_factor in [false, true] {
+        let alice = world.signed_in("alice").await;
+        world.play(with(post("/"), &alice), insert_1).await;
+
+        let request = with(post("/"), &alice);
+        play_without_client(&world, request, async move |session, client| {
+            assert_eq!(session.take::<u32>("n").await?, Some(1));
+            client.disconnect().await;
+
+            let user = User::new("alice");
+            let given = if is_first_factor {
+                session.sign_in_as(&user).require_second_factor("/").await
+            } else {
+                session.confirm(&user, "hwk").await
+            };
+            assert!(matches!(given, Err(SessionError::Committed)), "{given:?}");
+            Ok(())
+        })
+        .await;
+
+        assert_eq!(world.subject(&alice).await.as_deref(), Some("alice"));
+    }
 }
 
 async fn a_clone_that_outlives_the_response_can_no_longer_write(given: Given) {
