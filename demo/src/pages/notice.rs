@@ -92,7 +92,7 @@ impl Notice {
             Self::SignedIn => "You are signed in, with a new session, a new id and a new cookie.",
             Self::SignedOut => "You are signed out.",
             Self::SignedOutHere => {
-                "This browser is signed out. The server could not end the session just now, and keeps trying for ten minutes."
+                "This browser is signed out. The server could not end the session just now, and keeps trying for a day."
             }
             Self::SignedOutOthers => "All your other devices are signed out.",
             Self::SignedOutEverywhere => "You are signed out everywhere.",

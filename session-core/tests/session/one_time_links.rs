@@ -7,6 +7,7 @@ use session_core::adapter::{Presented, RequestOrigin};
 use session_core::{EventKind, LimitPolicy, LinkPurpose, LinkRefusal, SessionError, TokenFormat};
 use test_example::{Db, User};
 use test_intercept::{Fault, Verb};
+use tokio::time::sleep;
 
 use crate::support::{Jar, World, assert_fails, at_most};
 
@@ -317,4 +318,39 @@ async fn a_handler_can_mail_a_link_and_then_sign_its_user_out_everywhere() {
 
     world.pass(59 * 60);
     spend(&world, &token).await.unwrap();
+}
+
+/// SECURITY 145
+#[tokio::test(start_paused = true)]
+async fn the_end_of_links_is_retried_and_spares_those_asked_for_since() {
+    let world = World::with(|builder| builder.users(Db::default()).background_writes(true));
+    let intruder = world.signed_in("alice").await;
+    let of_intruder = ask(&world, &intruder).await.unwrap();
+    let session = world.request(&world.signed_in("alice").await);
+    let alice = User::new("alice");
+    let of_handler = session.sessions().issue_link(RESET, &alice).await.unwrap();
+
+    world.store.fail_all(&[Verb::Delete], Fault::Refused);
+    session.sign_out_everywhere().await.unwrap();
+    world.pass(20 * 60);
+    sleep(HOUR / 3).await;
+    check(&world, &of_intruder).await.unwrap();
+
+    world.store.heal();
+    let later = ask(&world, &world.signed_in("alice").await).await.unwrap();
+    sleep(Duration::from_secs(16)).await;
+    assert_fails!(check(&world, &of_intruder).await, InvalidLink);
+    check(&world, &of_handler).await.unwrap();
+    check(&world, &later).await.unwrap();
+}
+
+/// SECURITY 145. A visitor's link would survive the sign-out of the intruder who has asked for it.
+#[tokio::test]
+async fn a_request_whose_session_cannot_be_loaded_gets_no_link() {
+    let (world, _) = World::with_users();
+    let intruder = world.signed_in("alice").await;
+
+    world.store.fail_all(&[Verb::Load], Fault::Refused);
+    assert_fails!(ask(&world, &intruder).await, Store(_));
+    ask(&world, &Jar::default()).await.unwrap();
 }

@@ -27,7 +27,7 @@ impl Generator {
 
         // Meanwhile, the user comes back or time passes.
         let sign_in = Move::SignIn(browser, self.login());
-        let next = self.pick(&[sign_in, sign_in, Move::Wait(70), Move::Wait(400)]);
+        let next = self.pick(&[sign_in, sign_in, Move::Wait(70), Move::Wait(1_200)]);
 
         let at = story.steps.len().min(signed_in_at + 1 + self.below(4));
         let steps = [

@@ -54,7 +54,7 @@ impl Player<'_> {
     pub(super) async fn release_retries(&mut self, next: Option<Move>) -> Checked {
         // A server must not outlive a deployment.
         let may_wait = match next {
-            Some(Move::Wait(seconds)) => seconds < 10 * 60,
+            Some(Move::Wait(seconds)) => seconds < 24 * 60 * 60,
             Some(action) => !action.lets_time_pass(),
             None => false,
         };
