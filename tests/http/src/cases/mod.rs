@@ -10,6 +10,7 @@ mod cookies;
 mod csrf;
 mod error_pages;
 mod failures;
+mod fallback;
 mod forms;
 mod in_flight;
 mod lifetimes;
@@ -62,6 +63,7 @@ pub(crate) fn all() -> Vec<Case> {
         in_flight::cases(),
         races::cases(),
         old_cookies::cases(),
+        fallback::cases(),
         adoption::cases(),
         binding::cases(),
         lifetimes::cases(),
