@@ -1,6 +1,7 @@
 //! Observability: events, the log, metrics, and health.
 
 pub(super) mod advice;
+mod contention;
 pub(super) mod event;
 pub(super) mod health;
 pub(super) mod instrumented;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::contention::ContentionLog;
 use super::log::TARGET;
 use super::overload::Overload;
 use super::size_log::SizeLog;
@@ -63,6 +64,7 @@ pub(crate) struct Outages {
     pub(super) overload: Overload,
     /// A full session is no outage, but its refusals must not flood the log either.
     pub(crate) size_log: SizeLog,
+    pub(crate) contention: ContentionLog,
 }
 
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use super::retry;
 use crate::id::SessionId;
 use crate::session::sessions::Sessions;
 use crate::store::wait::Deadline;
-use crate::store::{Applied, ApplyOutcome, Change, ErrorKind, Record, StoreError};
+use crate::store::{Applied, ApplyOutcome, Change, Record, StoreError};
 
 /// The number of changes of one session that are sent without waiting. More than one, so that a
 /// change on a broken connection does not hold up the others.
@@ -21,6 +21,8 @@ const IN_FLIGHT: usize = 4;
 
 /// The maximum number of changes that wait for one session.
 const WAITING: usize = 4096;
+
+const BUSY: &str = "earlier writes to this session are still pending";
 
 /// The key that changes must share to be merged. It includes their secrets, so that the request of
 /// a revoked cookie cannot join that of a valid one.
@@ -74,7 +76,7 @@ impl Sessions {
             Admission::Send(_permit) => retry::apply(self, id, change, seen).await,
             // Boxed, because it is rare, and would make the future of every change larger.
             Admission::Wait(reply) => Box::pin(self.wait_for_group(reply, id, change, seen)).await,
-            Admission::Refuse => Err(self.busy()),
+            Admission::Refuse => Err(self.busy(BUSY)),
         }
     }
 
@@ -128,7 +130,7 @@ impl Sessions {
         let deadline = Deadline::after(self.store().facts().time_limit);
         let reply = deadline.within(reply).await.flatten();
         // The time is up, or the group was dropped. Either way, it may have been sent.
-        reply.unwrap_or_else(|| Err(self.busy().unknown()))
+        reply.unwrap_or_else(|| Err(self.busy(BUSY).unknown()))
     }
 
     /// Stores the changes of a group as one, and replies to each of them.
@@ -148,12 +150,6 @@ impl Sessions {
         for waiter in group {
             let _ = waiter.reply.send((!is_too_large).then(|| reply.clone()));
         }
-    }
-
-    fn busy(&self) -> StoreError {
-        StoreError::new(self.store().facts().name, ErrorKind::Unavailable)
-            .contention()
-            .because("earlier writes to this session are still pending")
     }
 }
 
