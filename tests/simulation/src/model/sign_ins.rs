@@ -307,9 +307,8 @@ impl Model<'_> {
                 .proofs
                 .push(proof(Some(Factor::Password), attempt.began));
         }
-        if let Some(outlived) = session.outlives.take() {
-            self.sign_out(outlived, Truth::Maybe, "a sign-in");
-        }
+        self.end_outlived(s, None, Truth::Maybe, "a sign-in");
+        self.sessions[s].outlives = None;
         match attempt.password {
             Some(verified) => self.stamp_with(s, [verified], Truth::Yes),
             None => self.stamp(s, self.server.has_users.into()),
@@ -346,18 +345,37 @@ impl Model<'_> {
     pub(crate) fn end_for_another(&mut self, s: SessionNo, happens: Truth) {
         let happens = happens.min(self.unless_troubled());
         let cause = "another user's sign-in";
+        let is_found = self.is_live(s).max(Truth::Maybe);
+        self.end_outlived(s, None, happens.min(is_found), cause);
         if self.actor_of(s).is_some() {
             self.sign_out(self.device_of(s), happens, cause);
         }
         self.sign_out(s, happens, cause);
     }
 
+    /// Ends the sessions whose old cookies the browser had before `s`, except `spared`.
+    pub(crate) fn end_outlived(
+        &mut self,
+        s: SessionNo,
+        spared: Option<SessionNo>,
+        happens: Truth,
+        cause: &'static str,
+    ) {
+        let Some(outlived) = self.sessions[s].outlives else {
+            return;
+        };
+
+        let is_found = self.is_live(outlived).max(Truth::Maybe);
+        self.end_outlived(outlived, spared, happens.min(is_found), cause);
+        if Some(outlived) != spared {
+            self.sign_out(outlived, happens, cause);
+        }
+    }
+
     /// The same user keeps the entries of the previous session, and nobody else gets them.
     fn take_over(&mut self, s: SessionNo, user: User, previous: SessionNo) {
         let before = self.sessions[previous].clone();
-        if let Some(outlived) = before.outlives {
-            self.sign_out(outlived, Truth::Maybe, "a sign-in");
-        }
+        self.end_outlived(previous, None, Truth::Maybe, "a sign-in");
         if self.actor_of(previous).is_some() || before.user.is_some_and(|it| it != user) {
             return self.end_for_another(previous, self.is_live(s));
         }

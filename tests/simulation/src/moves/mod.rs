@@ -42,7 +42,7 @@ pub(crate) enum Move {
     TwoTakes(Device, u8),
     /// The same for one item of a list.
     TwoItemTakes(Device, u8),
-    /// The browser disconnects after its handler has taken an entry.
+    /// The browser disconnects after its handler has taken an entry, which then confirms a factor.
     TakeAndLeave(Device),
     /// Two tabs refresh a provider's token at once.
     TwoRefreshes(Device, u8),

@@ -89,6 +89,8 @@ struct Player<'a> {
     action: Move,
     sent: Option<Sent>,
     peer: Option<Peer>,
+    /// Set if the client of the next request disconnects.
+    disconnect: Option<take::Disconnect>,
     /// See [`hold`].
     is_dry_run: bool,
     resumed: Option<Resumed>,
@@ -127,6 +129,7 @@ impl<'a> Player<'a> {
             action: Move::Probe,
             sent: None,
             peer: None,
+            disconnect: None,
             is_dry_run: false,
             resumed: None,
             machine: 0,

@@ -171,7 +171,7 @@ impl Player<'_> {
         let bound = self.bound_cookie_of(device);
         let mut headers = self.clients[&device].headers(&self.model);
         headers.extend(bound.as_ref().map(|it| ("cookie", it.text.clone())));
-        let response = self.transmit(Request {
+        let mut response = self.transmit(Request {
             path: match route {
                 Route::Checkout => "/checkout",
                 Route::StepUp => "/step-up",
@@ -187,6 +187,9 @@ impl Player<'_> {
             handler,
             peer: self.peer.clone(),
         });
+        if let Some(disconnect) = self.disconnect.take() {
+            response = Box::pin(disconnect.interrupt(response, self.world.deferred.clone()));
+        }
         Box::pin(async move {
             let response = response.await;
             let (seen, value) = (seen.get().cloned(), value.lock().take());

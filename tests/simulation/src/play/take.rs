@@ -4,11 +4,14 @@ use futures_util::future::{Either, select};
 use session_core::{SessionError, SessionHandle};
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
+use tokio::time::sleep;
 
-use super::Player;
-use super::request::{NOTE, Route};
+use super::pages::no_op;
+use super::request::{InFlight, NOTE, Route};
+use super::{PAUSE, Player};
 use crate::model::{Checked, Truth, ensure};
-use crate::moves::Device;
+use crate::moves::{Device, Factor};
+use crate::world::{Deferred, Response, Row};
 
 const VOUCHERS: [u32; 3] = [1, 2, 3];
 
@@ -38,6 +41,34 @@ impl Part {
         match self {
             Self::Entry => &VOUCHERS,
             Self::Item => &[2],
+        }
+    }
+}
+
+/// A client that leaves when its handler says so.
+pub(super) struct Disconnect {
+    left: oneshot::Receiver<()>,
+    /// Closed once the handler has returned, or is cancelled.
+    finished: oneshot::Receiver<()>,
+}
+
+impl Disconnect {
+    /// Drops the request if its client leaves. The model then gets a response without cookies.
+    pub(super) async fn interrupt(self, request: InFlight<Response>, work: Deferred) -> Response {
+        match select(self.left, request).await {
+            Either::Left((Ok(()), request)) => drop(request),
+            Either::Left((Err(_), request)) => return request.await,
+            Either::Right((response, _)) => return response,
+        }
+
+        // The commit follows the handler.
+        let _ = self.finished.await;
+        sleep(PAUSE).await;
+        work.run().await;
+        Response {
+            status: 200,
+            cache_control: Some("no-store".to_owned()),
+            ..Response::default()
         }
     }
 }
@@ -79,39 +110,44 @@ impl Player<'_> {
         let name = self.new_note("cart ");
         narrate!(self, "{browser} orders {name:?}, and disconnects meanwhile");
 
-        // The model learns nothing from a request without a response. So two requests come first,
-        // which leave it no renewal to make, and no new cookie to present.
-        for _ in 0..2 {
-            let key = name.clone();
-            let fill = async move |session: SessionHandle, _| session.insert(&*key, &true).await;
-            let filled = self.request(browser, Route::Post, fill).await?;
-            if self.expect_page("a write", &filled)? != Truth::Yes || self.trouble.is_some() {
-                return Ok(());
-            }
-        }
-
         let (leave, left) = oneshot::channel();
-        let (order, ordered) = oneshot::channel();
+        let (running, finished) = oneshot::channel();
+        self.disconnect = Some(Disconnect { left, finished });
+
+        // Returns `true` if it has placed the order.
         let check_out = async move |session: SessionHandle, _| {
-            if session.take::<bool>(&*name).await?.is_some() {
-                leave.send(()).unwrap();
-                yield_now().await;
-                order.send(()).unwrap();
+            let _running = running;
+            // The model would never learn of a new session.
+            if session.id().await?.is_none() {
+                return Ok(false);
             }
-            Ok::<_, SessionError>(())
+            session.insert(&*name, &true).await?;
+            if session.take::<bool>(&*name).await?.is_none() {
+                return Ok(false);
+            }
+
+            leave.send(()).unwrap();
+            yield_now().await;
+
+            // The entry may as well be the challenge of a passkey.
+            if let Ok(Some(row)) = session.user::<Row>().await {
+                let _ = session.confirm(&row, Factor::Otp.name()).await;
+            }
+            Ok::<_, SessionError>(true)
         };
 
-        let exchange = match select(left, self.send(browser, Route::Post, check_out)).await {
-            Either::Left((Ok(()), request)) => {
-                drop(request);
-                ensure!(ordered.await.is_ok(), "a cart is gone without an order");
-                return Ok(());
-            }
-            Either::Left((Err(_), request)) => request.await,
-            Either::Right((exchange, _)) => exchange,
-        };
+        let exchange = self.send(browser, Route::Post, check_out).await;
         let reply = self.receive(exchange)?;
-        self.expect_page("a take", &reply).map(drop)
+        let is_lost = self.expect_page("a take", &reply)? == Truth::Yes && reply.value.is_none();
+        ensure!(!is_lost, "a cart is gone without an order");
+        let (Some(s), Some(true)) = (reply.opened, reply.value) else {
+            return Ok(());
+        };
+
+        // The response may have had a renewed cookie. The browser's own must still work.
+        self.model.add_secret(s, reply.presented);
+        let next = self.request(browser, Route::Get, no_op).await?;
+        self.expect_page("a page", &next).map(drop)
     }
 
     pub(super) async fn two_takes(&mut self, browser: Device, seed: u8, part: Part) -> Checked {

@@ -117,8 +117,13 @@ impl Player<'_> {
         model.nest(s, Kind::WebView(phone), model.sessions[phone].user);
 
         // The browser has lost its earlier cookie.
+        let cause = "a new web view";
+        for s in reply.opened.into_iter().chain([s]) {
+            model.end_outlived(s, Some(phone), Truth::Maybe, cause);
+        }
+        model.sessions[s].outlives = None;
         if let Some(previous) = reply.opened {
-            let (happens, cause) = (happens.min(model.unless_troubled()), "a new web view");
+            let happens = happens.min(model.unless_troubled());
             let staff = model.actor_of(previous).map(|_| model.device_of(previous));
             for s in staff.into_iter().chain([previous]).filter(|s| *s != phone) {
                 model.sign_out(s, happens, cause);

@@ -24,7 +24,7 @@ pub(crate) use self::app::{Handler, Request, Response};
 pub(crate) use self::backend::Backend;
 pub(crate) use self::clock::{SimulatedClock, in_simulated_time};
 pub(crate) use self::database::{Database, Row};
-use self::deferred::Deferred;
+pub(crate) use self::deferred::Deferred;
 pub(crate) use self::hold::Hold;
 pub(crate) use self::network::{HANG, Network};
 use self::outage::Outages;
