@@ -101,14 +101,16 @@ async fn a_cookie_counts_only_for_its_own_account_and_site() {
         for_client(&server, OWNER).open(with_cookie(cookie).of_site(host, None))
     };
     let own = sign_in(at("acme.example", ""), "alice").await;
-    let (number, hash) = own.split_at(8);
+    let (number, rest) = own.split_at(8);
+    let (day, hash) = rest.split_at(4);
 
     let others = [
         sign_in(at("beta.example", ""), "alice").await,
         sign_in(at("acme.example", ""), "Alice").await,
         sign_in(at("acme.example", ""), "mallory").await,
-        format!("00000000{hash}"),
-        format!("{number}0000000000000000"),
+        format!("00000000{day}{hash}"),
+        format!("{number}ffff{hash}"),
+        format!("{number}{day}0000000000000000"),
         "1234567é.+.".repeat(1_000),
     ];
     attack(&server, "alice").await;
@@ -147,6 +149,11 @@ async fn a_browser_stays_known_for_a_year_although_each_attempt_meets_a_new_serv
         cookie = sign_in(browser(&server, &cookie), "alice").await;
     }
     assert_eq!(world.stored_of("session:attempts:1:salt").await.len(), 1);
+
+    // A copy of the cookie lasts no longer than the cookie.
+    world.pass(366 * DAY);
+    let copy = browser(&new_server(), &cookie);
+    assert_eq!(attempts_left(&copy, PASSWORDS, "alice").await, 10);
 }
 
 #[tokio::test(start_paused = true)]
