@@ -28,6 +28,8 @@ pub(super) struct Electorate {
     absent_since: Duration,
     /// The number of each member's last frame at that time.
     received: BTreeMap<Incarnation, u64>,
+    /// The members that have ever been counted. One that returns is no new voter.
+    known: BTreeSet<Incarnation>,
     /// The uptime at which the newest voter has joined. That may be this node.
     joined_at: Duration,
 }
@@ -106,13 +108,13 @@ impl Replica {
             .collect();
 
         let electorate = &mut self.locks.electorate;
-        if !self.is_ready || !alive.is_subset(&electorate.counted) {
+        if !self.is_ready || !alive.is_subset(&electorate.known) {
             electorate.joined_at = now.uptime;
         }
-        electorate.counted.extend(&alive);
-        electorate
-            .counted
-            .retain(|peer| self.members.contains_key(peer));
+        for voters in [&mut electorate.counted, &mut electorate.known] {
+            voters.extend(&alive);
+            voters.retain(|peer| self.members.contains_key(peer));
+        }
 
         let absent = &electorate.counted - &alive;
         if absent != electorate.absent {
