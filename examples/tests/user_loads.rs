@@ -5,7 +5,6 @@ use std::time::Duration;
 use actix_web::HttpMessage as _;
 use actix_web::dev::Service as _;
 use axum::body::{Body, to_bytes};
-use futures_util::FutureExt as _;
 use futures_util::future::{LocalBoxFuture, join_all};
 use serde_json::Value;
 use session_core::{BoxError, LinkPurpose, SessionHandle, Sessions, Subject, Users};
@@ -26,7 +25,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 const RESET: LinkPurpose<User> = LinkPurpose::new("reset", MINUTE, |user| &user.0);
 
 tokio::task_local! {
-    /// Set by a middleware outside the session layer.
+    /// Set by a middleware inside the session layer, from the request's header `Tenant`.
     static TENANT: String;
     /// Set by a handler, for a `load` that looks for its tenant in an entry.
     static SESSION: SessionHandle;
@@ -188,7 +187,8 @@ struct Reply {
 }
 
 fn axum(state: State) -> Serve {
-    use axum::extract::Path;
+    use axum::extract::{Path, Request};
+    use axum::middleware::{Next, from_fn};
     use axum::routing::post;
     use session_tower::{Session, SessionLayer, SessionRejection, bridge::Bridge, tokens};
 
@@ -203,9 +203,14 @@ fn axum(state: State) -> Serve {
     let bridged = async |state: axum::Extension<State>, session: tower_sessions_core::Session| {
         state.in_transaction(session.insert("n", 1)).await.unwrap();
     };
+    let tenant = async |request: Request, next: Next| {
+        let tenant = text(request.headers()["tenant"].as_bytes());
+        TENANT.scope(tenant, next.run(request)).await
+    };
     let router = axum::Router::new()
         .route("/{page}", post(page))
         .route("/refresh", post(tokens::refresh))
+        .layer(from_fn(tenant))
         .layer(layer.clone())
         .route("/bridged", post(bridged).route_layer(Bridge::new(layer)))
         .layer(axum::Extension(state));
@@ -246,6 +251,10 @@ async fn actix(state: State) -> Serve {
     let own = scope("")
         .route("/refresh", post().to(tokens::refresh))
         .route("/{page}", post().to(page))
+        .wrap_fn(|request, next| {
+            let tenant = text(request.headers().get("tenant").unwrap().as_bytes());
+            TENANT.scope(tenant, next.call(request))
+        })
         .wrap(layer);
     let app = actix_web::App::new().service(resource("/bridged").to(bridged).wrap(bridge));
     let service = init_service(app.service(own)).await;
@@ -311,12 +320,10 @@ impl App {
             .header("host", "example.com")
             .header("sec-fetch-site", "same-origin")
             .header("cookie", &self.cookie)
+            .header("tenant", tenant)
             .body(form.to_owned());
 
-        let response = async { (self.serve)(request.unwrap()).await };
-        TENANT
-            .scope(tenant.to_owned(), response.boxed_local())
-            .await
+        (self.serve)(request.unwrap()).await
     }
 
     async fn sign_in(&mut self) -> Reply {
