@@ -255,14 +255,14 @@ async fn five_wrong_codes_end_the_sign_in() {
 }
 
 #[tokio::test]
-async fn the_sign_in_and_the_confirmation_share_ten_wrong_passwords() {
+async fn the_sign_in_and_the_confirmation_each_allow_ten_wrong_passwords() {
     let world = World::new().await;
     let thief = world
         .app
         .signed_in(ALICE)
         .await
         .with_address([192, 0, 2, 1]);
-    for path in ["/sign-in", "/confirm"].repeat(5) {
+    for path in ["/sign-in", "/confirm"].repeat(10) {
         let form = [("name", "alice"), ("password", "x")];
         assert_ne!(thief.post(path, &form).await.status(), 429);
     }

@@ -1,5 +1,6 @@
 //! `Users::load` beside an application's own pool and task-locals, on axum and on actix-web.
 
+use std::error::Error as _;
 use std::time::Duration;
 
 use actix_web::HttpMessage as _;
@@ -13,7 +14,6 @@ use session_tower::{Rejection, Site};
 use sqlx::SqlitePool;
 use sqlx::sqlite::SqlitePoolOptions;
 use store_memory::MemoryStore;
-use test_support::log::Log;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
@@ -118,9 +118,11 @@ impl State {
         let alice = User("acme/alice".to_owned());
 
         match page.as_str() {
-            "sign-in" => {
+            "sign-in" => session.sign_in_as(&alice).await?,
+            "error" => {
                 let sign_in = session.sign_in_as(&alice).into_future();
-                SESSION.scope(session.clone(), sign_in).await?;
+                let signed_in = SESSION.scope(session.clone(), sign_in).await;
+                return Ok(signed_in.unwrap_err().source().unwrap().to_string());
             }
             "order" => self.in_transaction(session.insert("n", &1)).await?,
             "spawned" => {
@@ -394,13 +396,11 @@ async fn an_async_fn_that_needs_the_tenant_fails_at_the_first_sign_in() {
 
 #[tokio::test(start_paused = true)]
 async fn a_load_that_reads_an_entry_fails_at_once_with_the_cause() {
-    Log::capture();
-
     for framework in FRAMEWORKS {
-        let mut app = App::start(framework, ReadsEntry, None).await;
+        let app = App::start(framework, ReadsEntry, None).await;
 
-        let reply = timeout(Duration::from_millis(1), app.sign_in()).await;
-        assert_eq!(reply.unwrap().status, 503);
-        assert!(Log::take().contains("`Users::load` used a session"));
+        let reply = timeout(Duration::from_millis(1), app.post("acme", "/error", "")).await;
+        let cause = reply.unwrap().body;
+        assert!(cause.contains("`Users::load` used a session"), "{cause}");
     }
 }
