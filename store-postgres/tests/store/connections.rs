@@ -161,12 +161,12 @@ async fn calls_wait_for_the_connections_that_the_server_grants() {
         let builder = builder.without_feed();
         let store = builder.connect().await.unwrap();
         for _ in 0..3 {
-            let tickets = (0..60).map(|number| {
+            let revokes = (0..60).map(|number| {
                 let (store, subject) = (&store, Subject::new(format!("user {number}")).unwrap());
-                async move { store.ticket(&subject).await }
+                async move { store.revoke(&subject, None).await }
             });
-            for ticket in futures_util::future::join_all(tickets).await {
-                ticket.unwrap();
+            for ended in futures_util::future::join_all(revokes).await {
+                ended.unwrap();
             }
         }
     }
