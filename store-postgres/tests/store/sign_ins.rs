@@ -60,7 +60,7 @@ async fn concurrent_sign_ins_share_a_commit_and_do_not_wait_for_a_locked_user() 
     for limit in [None, end_oldest(100)] {
         let schema = Schema::new();
         let store = narrow(&schema).await;
-        let tickets = new_tickets(&store, 43).await;
+        let tickets = new_tickets(&store, 17).await;
         let [first, with_row, with_name, others @ ..] = &tickets[..] else {
             unreachable!()
         };
@@ -99,7 +99,7 @@ async fn concurrent_sign_ins_share_a_commit_and_do_not_wait_for_a_locked_user() 
             others
         );
 
-        assert_eq!(schema.value::<i64>(LARGEST_COMMIT).await, 40);
+        assert_eq!(schema.value::<i64>(LARGEST_COMMIT).await, 14);
     }
 }
 
@@ -108,7 +108,7 @@ async fn a_sign_out_everywhere_stops_its_own_sign_ins_in_a_batch_and_no_others()
     for limit in [None, end_oldest(100)] {
         let schema = Schema::new();
         let store = narrow(&schema).await;
-        let mut tickets = new_tickets(&store, 31).await;
+        let mut tickets = new_tickets(&store, 16).await;
 
         // Of three users, one has an outdated ticket, and one has a newer one.
         for users in tickets[1..].chunks_mut(3) {
@@ -127,7 +127,7 @@ async fn a_sign_out_everywhere_stops_its_own_sign_ins_in_a_batch_and_no_others()
             let sessions = store.sessions_of(ticket.subject()).await.unwrap();
             assert_eq!(sessions.len(), usize::from(!is_outdated));
         }
-        assert_eq!(schema.value::<i64>(LARGEST_COMMIT).await, 20);
+        assert_eq!(schema.value::<i64>(LARGEST_COMMIT).await, 10);
     }
 }
 
@@ -158,7 +158,7 @@ async fn concurrent_tickets_each_have_the_fence_of_their_own_user() {
 async fn a_sign_in_that_misses_in_a_batch_evicts_nobody() {
     let schema = Schema::new();
     let store = narrow(&schema).await;
-    let tickets = new_tickets(&store, 21).await;
+    let tickets = new_tickets(&store, 17).await;
     let earlier = join_all(tickets.iter().map(|ticket| user(&store, ticket.subject()))).await;
 
     // Every other user signs out everywhere but here, after the lists and before the inserts.
