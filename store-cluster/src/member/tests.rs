@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::{Event, Membership, Roster, Seeds};
 use crate::net::tests::node::local_node;
 use crate::net::{
-    Frame, FrameRejected, Mesh, MeshHandler, NodeName, Peer, Refusal, Search, listen,
+    Frame, FrameRejected, Mesh, MeshHandler, NodeName, Peer, Reachability, Refusal, Search, listen,
 };
 use crate::replica::Presence;
 use crate::wire::Protocol;
@@ -165,7 +165,20 @@ impl Node {
         );
     }
 
-    async fn leaves(&self) {
+    /// Says goodbye to the others. That takes a link, and gossip can be faster than a handshake.
+    /// Real nodes pass the news on in their briefings, which these lack.
+    async fn leaves(&self, others: [&Self; 2]) {
+        let is_linked = |other: &Self| {
+            let reachability = self.mesh.reachability(other.peer.addr);
+            matches!(reachability, Reachability::Linked(_))
+        };
+        let linking = async {
+            while !others.into_iter().all(is_linked) {
+                sleep(Duration::from_millis(5)).await;
+            }
+        };
+        timeout(Duration::from_secs(30), linking).await.unwrap();
+
         let (done, is_done) = oneshot::channel();
         self.events.send(Event::Leave(done)).await.unwrap();
         is_done.await.unwrap();
@@ -245,7 +258,7 @@ async fn a_node_that_leaves_is_gone_and_one_that_is_down_can_be_forgotten() {
         is_done.await.unwrap()
     };
 
-    two.leaves().await;
+    two.leaves([&one, &three]).await;
     one.sees(&two.peer, Presence::Gone).await;
     three.sees(&two.peer, Presence::Gone).await;
     assert!(!forget(&three.peer).await, "it is up");

@@ -166,6 +166,7 @@ impl Replica {
     pub(in crate::replica) fn on_voters(&mut self, mut counted: BTreeSet<Incarnation>) {
         if !self.is_ready {
             counted.retain(|peer| self.members.contains_key(peer));
+            self.locks.electorate.known.extend(&counted);
             self.locks.electorate.counted.append(&mut counted);
         }
     }

@@ -7,7 +7,7 @@ use session_core::store::record::EntryName;
 use session_core::store::{ApplyOutcome, Change, SessionId};
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::support::{NOW, create, frames, give, link, replica, talk};
+use super::support::{NOW, after, create, frames, give, link, replica, talk};
 use crate::replica::{Effects, Intent, LookedUp, Now, Pending, Presence, Replica, ReplicaError};
 
 /// Creates linked replicas, and a session that all have.
@@ -346,4 +346,35 @@ fn a_minority_that_notices_its_losses_one_by_one_writes_nobody_off() {
 
     assert!(beyond.iter().all(|peer| x.is_absent_voter(peer.me())));
     assert!(!x.has_quorum());
+}
+
+#[test]
+fn a_voter_that_returns_is_not_taken_for_the_successor_of_a_lost_host() {
+    let ([mut x, mut y, mut z, mut flapping], _) = cluster();
+    tick(&mut x, 0);
+
+    // It is absent for so long that it is written off.
+    lose(&mut x, &flapping);
+    for (other, byte) in [(&mut y, 8), (&mut z, 9)] {
+        create(other, byte);
+        talk(&mut x, other);
+    }
+    x.tick(after(60), &mut Effects::new());
+    assert!(!x.is_absent_voter(flapping.me()));
+
+    flapping.unlinked(x.me(), &mut Effects::new());
+    x.set_presence(flapping.me(), Presence::Up, &mut Effects::new());
+    link(&mut x, &mut flapping);
+    talk(&mut x, &mut flapping);
+    x.tick(after(61), &mut Effects::new());
+
+    x.unlinked(z.me(), &mut Effects::new());
+    x.set_presence(z.me(), Presence::Down, &mut Effects::new());
+    x.tick(after(62), &mut Effects::new());
+    for (other, byte) in [(&mut y, 10), (&mut flapping, 11)] {
+        create(other, byte);
+        talk(&mut x, other);
+    }
+    x.tick(after(63), &mut Effects::new());
+    assert!(x.is_absent_voter(z.me()));
 }
