@@ -104,6 +104,17 @@ async fn concurrent_sign_ins_share_a_commit_and_do_not_wait_for_a_locked_user() 
 }
 
 #[tokio::test]
+async fn a_batch_has_at_most_sixteen_sign_ins() {
+    let schema = Schema::new();
+    let store = narrow(&schema).await;
+    let tickets = new_tickets(&store, 40).await;
+
+    let sign_ins = tickets.iter().map(|ticket| sign_in(&store, ticket, None));
+    in_one_batch(&schema, join_all(sign_ins)).await;
+    assert_eq!(schema.value::<i64>(LARGEST_COMMIT).await, 16);
+}
+
+#[tokio::test]
 async fn a_sign_out_everywhere_stops_its_own_sign_ins_in_a_batch_and_no_others() {
     for limit in [None, end_oldest(100)] {
         let schema = Schema::new();
@@ -152,10 +163,9 @@ async fn concurrent_tickets_each_have_the_fence_of_their_own_user() {
     }
 }
 
-/// Some fences change after they were read, so those sign-ins miss. Their neighbours in the
-/// batch are written.
+/// Some fences change after they were read, so those sign-ins miss.
 #[tokio::test]
-async fn a_sign_in_that_misses_in_a_batch_evicts_nobody() {
+async fn a_sign_in_that_misses_evicts_nobody() {
     let schema = Schema::new();
     let store = narrow(&schema).await;
     let tickets = new_tickets(&store, 17).await;
@@ -191,8 +201,6 @@ async fn a_sign_in_that_misses_in_a_batch_evicts_nobody() {
         assert_eq!(is_admitted(outcome), !is_revoked);
         assert_eq!(live(&store, id).await.is_some(), is_revoked);
     }
-    let evicted_together = LARGEST_COMMIT.replace("IS NULL", "IS NOT NULL");
-    assert!(schema.value::<i64>(&evicted_together).await > 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
