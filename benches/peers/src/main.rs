@@ -20,16 +20,16 @@ fn main() {
         group.contenders.extend(contenders(group.name));
     }
 
-    bench.sites.push(tower::newest::memory_site());
-    bench.sites.push(tower::for_stores::moka_site());
+    bench.sites.push(tower::memory_site());
+    bench.sites.push(tower::moka_site());
     for settings in Settings::ALL {
-        bench.sites.extend(tower::for_stores::sites(settings));
+        bench.sites.extend(tower::sites(settings));
     }
     bench.sites.extend(axum_session::sites());
     bench.sites.extend(actix::sites());
 
-    bench.weights.push(tower::newest::memory_weight());
-    bench.weights.push(tower::for_stores::moka_weight());
+    bench.weights.push(tower::memory_weight());
+    bench.weights.push(tower::moka_weight());
     bench.weights.push(reconcile::weight());
     bench.clusters.push(reconcile::nodes());
     bench.tokens.push(jwt::tokens());
@@ -39,7 +39,7 @@ fn main() {
 /// The other projects' stores in a group.
 fn contenders(group: &str) -> Vec<Contender> {
     let mut contenders = match group {
-        "memory" => vec![tower::newest::memory(), tower::for_stores::moka()],
+        "memory" => vec![tower::memory(), tower::moka()],
         "redis" => vec![actix::redis(), axum_session::redis()],
         "valkey" => vec![actix::redis()],
         "sqlite" => vec![sqlx_sqlite::floor(false)],
@@ -48,11 +48,11 @@ fn contenders(group: &str) -> Vec<Contender> {
     };
 
     let with_pool: fn(Settings) -> Contender = match group {
-        "redis" | "valkey" => tower::for_stores::redis,
-        "postgres" => tower::for_stores::postgres,
-        "mysql" => tower::for_stores::mysql,
-        "sqlite" => |settings| tower::for_stores::sqlite(false, settings),
-        "sqlite full" => |settings| tower::for_stores::sqlite(true, settings),
+        "redis" | "valkey" => tower::redis,
+        "postgres" => tower::postgres,
+        "mysql" => tower::mysql,
+        "sqlite" => |settings| tower::sqlite(false, settings),
+        "sqlite full" => |settings| tower::sqlite(true, settings),
         _ => return contenders,
     };
     contenders.extend(Settings::ALL.map(with_pool));
