@@ -2,7 +2,7 @@
 
 use axum::extract::Path;
 use axum::routing::{get, post};
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use session_tower::{Device, Session, SessionId, require_sign_in};
 
 use super::app::Routes;
@@ -34,13 +34,13 @@ async fn home(session: Session) -> Reply {
 
         h2 { "Your devices" }
         ul { @for device in &devices { li { (describe(device)) } } }
-        script { (PreEscaped(LOCAL_TIMES)) }
+        script { (Html::from_already_escaped_const(LOCAL_TIMES)) }
         (post_button("/sign-out", "Sign out"))
     };
     show(&session, Page("Your account", body)).await
 }
 
-fn describe(device: &Device) -> Markup {
+fn describe(device: &Device) -> Html {
     let since = device.created_at.to_string();
     let (day, _) = since.split_once('T').unwrap_or_default();
 

@@ -6,7 +6,7 @@ use axum::http::HeaderValue;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use axum::{Form, Json, Router};
-use maud::Markup;
+use maud::Html;
 use serde_json::json;
 use session_core::store::SessionStore;
 use session_tower::{
@@ -45,7 +45,7 @@ impl Users for Db {
 }
 
 /// A signed-in user's page has the messages and, during an impersonation, the banner.
-pub async fn page(session: &SignedIn, body: Markup) -> Reply {
+pub async fn page(session: &SignedIn, body: Html) -> Reply {
     let is_impersonating = session.actor().is_some();
     let messages = session.flash_messages().await?;
     let texts: Vec<_> = messages.into_iter().map(|message| message.text).collect();

@@ -15,7 +15,7 @@ use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::Redirect;
 use axum::routing::{get, post};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use session_tower::{BoxError, Session, SessionLayer, Sessions, SignedIn, require_sign_in};
 
 use self::auth::{Callback, Failure};
@@ -57,7 +57,7 @@ async fn callback(
     Ok(way_back)
 }
 
-async fn home(user: Option<SignedIn>) -> Markup {
+async fn home(user: Option<SignedIn>) -> Html {
     html! {
         (DOCTYPE)
         p { @if user.is_some() { "You are signed in." } @else { "You are signed out." } }
@@ -65,7 +65,7 @@ async fn home(user: Option<SignedIn>) -> Markup {
     }
 }
 
-async fn account(user: SignedIn) -> Markup {
+async fn account(user: SignedIn) -> Html {
     html! {
         (DOCTYPE)
         p { "You are " (user.subject()) "." }

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use maud::{Markup, html};
+use maud::{Html, html};
 use session_tower::{
     BoxError, Current, FlashLevel, Key, Problem, SessionError, SignedIn, require_sign_in,
 };
@@ -67,7 +67,7 @@ async fn list(session: SignedIn, Current(user): Current<User>, app: Shared) -> R
     show(&session, "Your passkeys", body).await
 }
 
-fn describe(saved: &SavedPasskey, is_only: bool) -> Markup {
+fn describe(saved: &SavedPasskey, is_only: bool) -> Html {
     html! {
         div {
             (saved.name)

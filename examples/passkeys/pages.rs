@@ -3,7 +3,7 @@
 use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use session_tower::{Error, ErrorPage, SessionHandle};
 
 use super::app::Routes;
@@ -30,7 +30,7 @@ pub async fn security_headers(response: Response) -> impl IntoResponse {
 }
 
 /// Shows a page, below the user's name and the flash messages that are waiting.
-pub async fn show(session: &SessionHandle, title: &str, body: Markup) -> Reply {
+pub async fn show(session: &SessionHandle, title: &str, body: Html) -> Reply {
     let header = html! {
         @if let Some(user) = session.user::<User>().await? {
             p { small { "You are signed in as " bdi { (user.name) } "." } }
@@ -56,7 +56,7 @@ pub fn error(error: &ErrorPage<'_>) -> String {
     layout(&html! {}, error.title(), &body).into_string()
 }
 
-fn layout(header: &Markup, title: &str, body: &Markup) -> Markup {
+fn layout(header: &Html, title: &str, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -71,7 +71,7 @@ fn layout(header: &Markup, title: &str, body: &Markup) -> Markup {
     }
 }
 
-pub fn name_field(label: &str, autocomplete: &str) -> Markup {
+pub fn name_field(label: &str, autocomplete: &str) -> Html {
     html! {
         label {
             (label)

@@ -19,7 +19,7 @@ use axum::http::Uri;
 use axum::response::Redirect;
 use axum::routing::{get, post};
 use axum::{Form, Router};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_tower::{
     BoxError, Current, Error, Session, SessionLayer, Sessions, SignInQuery, Site, Subject, Users,
@@ -77,7 +77,7 @@ async fn take_messages(session: &Session) -> Result<String, Error> {
     Ok(texts.join(" "))
 }
 
-async fn form(session: Session) -> Result<Markup, Error> {
+async fn form(session: Session) -> Result<Html, Error> {
     let messages = take_messages(&session).await?;
     Ok(html! {
         (messages)

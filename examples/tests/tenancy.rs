@@ -9,7 +9,7 @@ use axum::response::Redirect;
 use axum::routing::{get, post};
 use axum::{Form, Router};
 use http::{Request, request};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_tower::testing::{Reply, TestApp, TestClient};
 use session_tower::tokens::{Secret, Stateless};
@@ -249,7 +249,7 @@ const HANDOFF: LinkPurpose<User> =
     LinkPurpose::new("handoff", Duration::from_secs(30), |user| &user.id);
 
 /// On the central host. `sessions` and `site` are those of the user's tenant.
-async fn hand_off(sessions: &Sessions, site: &Site, user: &User) -> Result<Markup, Error> {
+async fn hand_off(sessions: &Sessions, site: &Site, user: &User) -> Result<Html, Error> {
     let token = sessions.issue_link(HANDOFF, user).await?;
     Ok(html! {
         // Under a stricter policy, the form would send `Origin: null`.

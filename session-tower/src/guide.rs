@@ -90,7 +90,6 @@ macro_rules! pages {
             "loading-users": "docs/reference/api.md#when-users-are-loaded",
             "lost-nodes": "docs/operations/running-a-cluster.md#lost-nodes",
             "move-to-another-store": "docs/migration/move-to-another-store.md",
-            "older-tokio": "docs/reference/dependencies.md#actix-web-before-rust-195",
             "openid-providers": "examples/openid/README.md#providers",
             "passkeys": "docs/topics/passkeys.md",
             "path-prefix": "docs/reference/configuration-reference.md#behind-a-proxy-that-strips-a-path-prefix",

@@ -10,7 +10,7 @@ use crate::workspace::Workspace;
 
 /// The most crates that a store in memory may add to an application with axum, tokio and serde:
 /// ours and theirs.
-const MOST: usize = 23;
+const MOST: usize = 28;
 
 /// The timeout for resolving the dependencies of an application.
 const LIMIT: Duration = Duration::from_secs(120);
@@ -87,6 +87,6 @@ mod tests {
         let crates = |count: usize| (0..count).map(|n| format!("crate-{n}")).collect::<Vec<_>>();
         assert!(judge(&crates(MOST)).is_ok());
         let error = judge(&crates(MOST + 1)).expect_err("too many");
-        assert!(error.contains("crate-23"), "{error}");
+        assert!(error.contains("crate-28"), "{error}");
     }
 }

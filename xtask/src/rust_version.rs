@@ -1,6 +1,6 @@
 //! Compiles each public crate with the oldest Rust that it promises.
 //!
-//! Our lock file is for a newer Rust. So the old cargo chooses the dependencies, as it would for a
+//! Our lock file may be for a newer Rust. So that version's cargo chooses the dependencies, as it would for a
 //! new application.
 
 use std::collections::BTreeMap;
@@ -10,9 +10,6 @@ use crate::files::describe;
 use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
 use crate::{floors, process, tools};
-
-/// The limit that cargo does not find by itself. docs/reference/dependencies.md tells users.
-const HELD_BACK: &str = "tokio = \">=1.41, <1.55\"\n";
 
 pub(crate) fn check(context: &Context) -> Report {
     let workspace = &context.workspace;
@@ -36,8 +33,7 @@ pub(crate) fn check(context: &Context) -> Report {
 }
 
 fn compile(workspace: &Workspace, version: &str, dependencies: &str) -> Result<(), String> {
-    let dependencies = format!("{dependencies}{HELD_BACK}");
-    let manifest = workspace.application(&format!("rust-{version}"), &dependencies)?;
+    let manifest = workspace.application(&format!("rust-{version}"), dependencies)?;
     let lock_file = manifest.with_extension("lock");
     fs::remove_file(&lock_file).map_err(describe(&lock_file))?;
 

@@ -5,7 +5,7 @@ use crate::workspace::Workspace;
 use crate::{process, tools};
 
 /// The version that the README asks for.
-const RUST: &str = "1.94";
+const RUST: &str = "1.100";
 
 const TARGETS: [&str; 3] = [
     "x86_64-pc-windows-msvc",

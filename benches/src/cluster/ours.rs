@@ -86,12 +86,12 @@ impl Ours {
     /// Derives an id from a number, so that no list of ids is needed.
     fn id(&self, number: usize) -> SessionId {
         let mut bytes = [0; 16];
-        for (salt, half) in (1..).zip(bytes.chunks_exact_mut(8)) {
+        for (salt, half) in (1..).zip(bytes.as_chunks_mut::<8>().0) {
             let mut mixed = u64::wrapping_mul(salt, 0x9e37_79b9_7f4a_7c15);
             mixed = mixed.wrapping_add(((self.number << 48) + number) as u64);
             mixed = (mixed ^ mixed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
             mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-            half.copy_from_slice(&(mixed ^ mixed >> 31).to_be_bytes());
+            *half = (mixed ^ mixed >> 31).to_be_bytes();
         }
         // So that other nodes can tell which session has ended.
         bytes[12..].copy_from_slice(&u32::try_from(number).unwrap().to_be_bytes());

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 use axum::extract;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use tokio::task::spawn_blocking;
 
 use super::markdown;
@@ -63,7 +63,7 @@ fn read(page: &str, wants_html: bool) -> Option<Response> {
     Some(([(header::CONTENT_TYPE, kind)], fs::read(file).ok()?).into_response())
 }
 
-fn render(page: &str) -> Option<Markup> {
+fn render(page: &str) -> Option<Html> {
     let address = |link: &str| {
         let fragment = link.find('#').and_then(|at| link.get(at..));
         match resolve(page, link) {
@@ -72,7 +72,7 @@ fn render(page: &str) -> Option<Markup> {
         }
     };
     let body = match markdown_of(page) {
-        Some(text) => PreEscaped(markdown::render(&text, address)),
+        Some(text) => Html::from_already_escaped(markdown::render(&text, address)),
         None => html! { h1 { (page) } pre { code { (fs::read_to_string(file(page)).ok()?) } } },
     };
 

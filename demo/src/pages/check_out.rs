@@ -1,7 +1,7 @@
 //! Checking out, an action that requires a recent sign-in.
 
 use axum::extract::State;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_core::SessionHandle;
 
@@ -56,7 +56,7 @@ pub(super) async fn place_order(
 }
 
 /// Renders the hidden field with which a form names the cart that its page shows.
-pub(super) fn reviewed_field(cart: &Cart) -> Markup {
+pub(super) fn reviewed_field(cart: &Cart) -> Html {
     html! { input type="hidden" name="reviewed" value=(summary(cart)); }
 }
 

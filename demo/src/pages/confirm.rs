@@ -3,7 +3,7 @@
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_core::SessionHandle;
 use session_tower::Session;
@@ -81,7 +81,7 @@ pub(super) async fn page(
     session: &SessionHandle,
     next: Next,
     was_wrong: bool,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let visitor = Visitor::of(session).await?;
     let cart = session.get(CART).await?.unwrap_or_default();
 

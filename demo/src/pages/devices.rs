@@ -2,7 +2,7 @@
 
 use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::extract::{Path, Query, State};
-use maud::{Markup, html};
+use maud::{Html, html};
 use session_core::{Device, Timestamp};
 
 use super::authenticated::{Authenticated, refusal};
@@ -19,7 +19,7 @@ pub(crate) async fn list(
     State(app): State<App>,
     Authenticated(user): Authenticated,
     query: Result<Query<notice::Query>, QueryRejection>,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let mut devices = user.devices().await?;
     devices.sort_by_key(|device| !device.current);
 
@@ -29,7 +29,7 @@ pub(crate) async fn list(
     Ok(render(&app, &visitor, "My devices", notice, &body))
 }
 
-fn body(devices: &[Device], now: Timestamp) -> Markup {
+fn body(devices: &[Device], now: Timestamp) -> Html {
     html! {
         section.card {
             h1 { "My devices" }
@@ -53,7 +53,7 @@ fn body(devices: &[Device], now: Timestamp) -> Markup {
     }
 }
 
-fn item(device: &Device, now: Timestamp) -> Markup {
+fn item(device: &Device, now: Timestamp) -> Html {
     let label = |name| device.labels.get(name);
     let browser = label("browser").map_or("An unknown device", String::as_str);
 

@@ -3,7 +3,7 @@
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::response::Redirect;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_core::{SessionError, Verdict};
 use session_tower::Session;
@@ -21,7 +21,7 @@ pub(crate) async fn home(
     State(app): State<App>,
     session: Session,
     query: Result<Query<notice::Query>, QueryRejection>,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     // Looking at the page creates no session: a visitor without one gets no cookie, and nothing is
     // stored.
     let verdict = session.verdict().await?;
@@ -58,7 +58,7 @@ pub(crate) async fn home(
     Ok(render(&app, &visitor, "Shop", notice, &body))
 }
 
-fn visits_line(visitor: &Visitor, visits: u64, verdict: Verdict) -> Markup {
+fn visits_line(visitor: &Visitor, visits: u64, verdict: Verdict) -> Html {
     html! {
         @if visitor.live().is_some() {
             p.lead {
@@ -81,7 +81,7 @@ fn visits_line(visitor: &Visitor, visits: u64, verdict: Verdict) -> Markup {
     }
 }
 
-fn shelf() -> Markup {
+fn shelf() -> Html {
     html! {
         ul.shelf {
             @for tea in &TEAS {
@@ -100,7 +100,7 @@ fn shelf() -> Markup {
     }
 }
 
-fn cart_table(cart: &Cart) -> Markup {
+fn cart_table(cart: &Cart) -> Html {
     html! {
         @if shop::lines(cart).next().is_none() {
             p.hint #empty { "Your cart is empty. Anything you add is kept when you sign in." }
@@ -144,7 +144,7 @@ fn cart_table(cart: &Cart) -> Markup {
     }
 }
 
-fn cart_form(action: &str, tea: &shop::Tea, button: &Markup) -> Markup {
+fn cart_form(action: &str, tea: &shop::Tea, button: &Html) -> Html {
     html! {
         form method="post" action="/cart" {
             input type="hidden" name="action" value=(action);

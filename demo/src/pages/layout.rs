@@ -1,7 +1,7 @@
 //! The layout that all pages share.
 
 use axum::http::StatusCode;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::notice::Notice;
 use super::visitor::Visitor;
@@ -14,8 +14,8 @@ pub(crate) fn render(
     visitor: &Visitor,
     title: &str,
     notice: Option<Notice>,
-    content: &Markup,
-) -> Markup {
+    content: &Html,
+) -> Html {
     let body = html! {
         (header(Some(visitor)))
         (support::banner(visitor))
@@ -39,7 +39,7 @@ pub(crate) fn render(
 }
 
 /// Renders an error page, without the panel and without using the session.
-pub(crate) fn error(status: StatusCode, title: &str, text: Option<&str>) -> Markup {
+pub(crate) fn error(status: StatusCode, title: &str, text: Option<&str>) -> Html {
     let body = html! {
         (header(None))
         div.columns {
@@ -63,7 +63,7 @@ pub(crate) fn error(status: StatusCode, title: &str, text: Option<&str>) -> Mark
     document(title, None, &body)
 }
 
-fn document(title: &str, csrf_token: Option<&str>, body: &Markup) -> Markup {
+fn document(title: &str, csrf_token: Option<&str>, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -96,7 +96,7 @@ fn document(title: &str, csrf_token: Option<&str>, body: &Markup) -> Markup {
     }
 }
 
-fn header(visitor: Option<&Visitor>) -> Markup {
+fn header(visitor: Option<&Visitor>) -> Html {
     html! {
         header.top {
             a.brand href="/" {

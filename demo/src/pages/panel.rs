@@ -1,6 +1,6 @@
 //! The panel beside every page, which shows the session as the server sees it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use session_core::Identity;
 use session_core::store::record::{RESERVED_PREFIX, SecretState};
 use session_core::store::{Record, SessionId, Timestamp};
@@ -16,7 +16,7 @@ const MAX_ENTRIES: usize = 20;
 /// The beginning of the names of flash messages, which the page shows as notices.
 const FLASH_PREFIX: &str = "flashes:";
 
-pub(crate) fn panel(app: &App, visitor: &Visitor) -> Markup {
+pub(crate) fn panel(app: &App, visitor: &Visitor) -> Html {
     let live = visitor.live();
     html! {
         aside.panel aria-labelledby="panel-title" data-live[live.is_some()] {
@@ -36,7 +36,7 @@ pub(crate) fn panel(app: &App, visitor: &Visitor) -> Markup {
 }
 
 /// Renders the part of the panel that changes with the record.
-pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
+pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Html {
     html! {
         @match live {
             Some((id, record)) => {
@@ -78,7 +78,7 @@ pub(crate) fn details(app: &App, live: Option<(SessionId, &Record)>) -> Markup {
 }
 
 /// Renders whose session it is, what it keeps, and when it ends.
-fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
+fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Html {
     let header = record.header();
     html! {
         dl {
@@ -126,7 +126,7 @@ fn record_details(id: SessionId, record: &Record, now: Timestamp) -> Markup {
 }
 
 /// Renders the number and states of the session's secrets, but never a secret or its hash.
-fn secrets(record: &Record) -> Markup {
+fn secrets(record: &Record) -> Html {
     let count = |state| record.slots().filter(|slot| slot.state == state).count();
     let unseen = count(SecretState::Unpresented);
     let former = count(SecretState::Former);
@@ -137,7 +137,7 @@ fn secrets(record: &Record) -> Markup {
     }
 }
 
-fn entries(record: &Record) -> Markup {
+fn entries(record: &Record) -> Html {
     let own = || {
         record.entries().filter(|(name, _)| {
             !name.starts_with(RESERVED_PREFIX) && !name.starts_with(FLASH_PREFIX)

@@ -3,7 +3,7 @@
 //! the page.
 
 use axum::extract::State;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_core::store::{SessionId, Shard};
 use session_tower::Session;
@@ -40,7 +40,7 @@ enum Action {
     Nothing,
 }
 
-pub(crate) async fn show(State(app): State<App>, session: Session) -> Result<Markup, Problem> {
+pub(crate) async fn show(State(app): State<App>, session: Session) -> Result<Html, Problem> {
     page(&app, &session, &ProviderForm::default(), None).await
 }
 
@@ -48,7 +48,7 @@ pub(crate) async fn submit(
     State(app): State<App>,
     session: Session,
     Form(mut known): Form<ProviderForm>,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let [alice, ..] = &USERS;
     let mut answer = None;
 
@@ -78,7 +78,7 @@ pub(crate) async fn submit(
 }
 
 /// Sends the logout token to the shop as the provider would, and renders the response.
-async fn send_logout_token(app: &App, token: &str) -> Markup {
+async fn send_logout_token(app: &App, token: &str) -> Html {
     // Tokens contain only characters that need no escaping in a form.
     let form = format!("logout_token={token}");
     let client = &app.provider().known;
@@ -96,8 +96,8 @@ async fn page(
     app: &App,
     session: &Session,
     known: &ProviderForm,
-    answer: Option<Markup>,
-) -> Result<Markup, Problem> {
+    answer: Option<Html>,
+) -> Result<Html, Problem> {
     let visitor = Visitor::of(session).await?;
 
     let body = html! {
@@ -123,7 +123,7 @@ async fn page(
     Ok(render(app, &visitor, "Identity provider", None, &body))
 }
 
-fn button(known: &ProviderForm, action: &str, text: &str, class: &str) -> Markup {
+fn button(known: &ProviderForm, action: &str, text: &str, class: &str) -> Html {
     html! {
         form method="post" action="/provider" {
             input type="hidden" name="do" value=(action);

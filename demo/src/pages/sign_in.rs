@@ -4,7 +4,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_tower::{Session, SignInQuery, return_path};
 
@@ -24,7 +24,7 @@ pub(crate) async fn form(
     session: Session,
     sign_in: SignInQuery,
     query: Result<Query<notice::Query>, QueryRejection>,
-) -> Result<Markup, Problem> {
+) -> Result<Html, Problem> {
     let Query(query) = query.unwrap_or_default();
     let visitor = Visitor::of(&session).await?;
     let return_to = &sign_in.return_to;
@@ -39,7 +39,7 @@ pub(crate) async fn form(
 }
 
 /// Renders the sign-in form, with an error message after a failed attempt.
-fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Markup {
+fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Html {
     let user = failed.map(|form| form.user.as_str()).or(visitor.subject());
 
     html! {
@@ -86,7 +86,7 @@ fn body(failed: Option<&SignInForm>, return_to: &str, visitor: &Visitor) -> Mark
 }
 
 /// Renders a user with a button that sends the form above in that user's name.
-fn row(user: &User) -> Markup {
+fn row(user: &User) -> Html {
     html! {
         tr {
             td { code { (user.name) } }

@@ -1,7 +1,7 @@
 //! Impersonation: support staff see the shop as a customer does, and go back with one click.
 
 use axum::extract::State;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_tower::{Current, Session};
 
@@ -15,7 +15,7 @@ use crate::problem::{Kind, Problem};
 use crate::users::{self, User};
 
 /// Renders the banner that every page shows during an impersonation.
-pub(crate) fn banner(visitor: &Visitor) -> Markup {
+pub(crate) fn banner(visitor: &Visitor) -> Html {
     html! {
         @if let (Some(actor), Some(user)) = (visitor.actor(), visitor.subject()) {
             aside.acting aria-label="Support" {
@@ -29,7 +29,7 @@ pub(crate) fn banner(visitor: &Visitor) -> Markup {
 }
 
 /// Renders the customers to choose from, for support staff.
-pub(crate) fn customers(visitor: &Visitor) -> Markup {
+pub(crate) fn customers(visitor: &Visitor) -> Html {
     html! {
         @if visitor.is_staff() {
             section.card aria-labelledby="support-title" {

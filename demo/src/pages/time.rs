@@ -2,11 +2,11 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use session_core::Timestamp;
 
 /// Renders an instant in words, with the exact time as a tooltip.
-pub(crate) fn time(at: Timestamp, words: &str) -> Markup {
+pub(crate) fn time(at: Timestamp, words: &str) -> Html {
     let exact =
         humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(at.as_millis()));
     html! { time datetime=(exact) title=(exact) { (words) } }

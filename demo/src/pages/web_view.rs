@@ -1,6 +1,6 @@
 //! A web view of the phone that the page "Tokens" simulates: a single-use link signs it in.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use session_tower::Session;
 
@@ -12,7 +12,7 @@ use crate::body::Form;
 use crate::problem::Problem;
 
 /// Gets a code as the phone would, and renders the link with it.
-pub(crate) async fn link(app: &App, refresh_token: &str) -> Result<Markup, Problem> {
+pub(crate) async fn link(app: &App, refresh_token: &str) -> Result<Html, Problem> {
     let code = app
         .tokens()
         .web_view_code(refresh_token)

@@ -173,7 +173,7 @@ impl Action {
     pub(super) fn limit(&self, json: bool) -> Option<u64> {
         match self {
             Self::List { limit: Some(0), .. } => None,
-            Self::List { limit: None, .. } => Some(SCREEN).filter(|_| !json),
+            Self::List { limit: None, .. } => (!json).then_some(SCREEN),
             Self::List { limit, .. } => *limit,
             _ => None,
         }

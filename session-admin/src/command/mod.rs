@@ -38,7 +38,6 @@ mod exit {
 }
 
 /// Runs the command.
-#[must_use]
 pub fn main() -> ExitCode {
     let arguments = Arguments::try_parse().unwrap_or_else(|error| redacted(error).exit());
     print_warnings();

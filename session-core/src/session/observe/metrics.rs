@@ -173,7 +173,7 @@ impl Sessions {
         self.shared
             .metrics
             .estimated_at
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |last| {
                 is_due(last).then_some(now)
             })
             .ok()?;

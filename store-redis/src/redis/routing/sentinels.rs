@@ -25,7 +25,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
-use std::convert::Infallible;
 use std::sync::{Arc, Once, Weak};
 use std::time::Duration;
 
@@ -153,7 +152,7 @@ impl Sentinels {
 
     /// Polls each sentinel on its own: rule 4. An election is due at each tick, and at once when a
     /// sentinel changes its answer.
-    async fn keep_polling(&self, election_due: &Notify) -> Infallible {
+    async fn keep_polling(&self, election_due: &Notify) -> ! {
         let mut ticks = interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut asking = FuturesUnordered::new();
@@ -309,7 +308,7 @@ impl Sentinels {
     }
 
     /// Probes the silent addresses for as long as a sentinel names them: rule 6.
-    async fn keep_probing(&self) -> Infallible {
+    async fn keep_probing(&self) -> ! {
         loop {
             sleep(PROBE_INTERVAL).await;
             let reports = Vec::from_iter(self.known().iter().filter_map(|known| known.report()));
@@ -359,7 +358,7 @@ impl Sentinels {
         }
     }
 
-    async fn keep_resolving(&self) -> Infallible {
+    async fn keep_resolving(&self) -> ! {
         loop {
             sleep(RESOLVE_INTERVAL).await;
             // The next connection reports it if no name is left.

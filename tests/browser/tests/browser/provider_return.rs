@@ -1,9 +1,9 @@
 //! A bank or an identity provider sends the user back with a `POST`, as in `docs/guide/csrf.md`.
 
-use axum::response::Html;
+use axum::response::Html as Page;
 use axum::routing::{get, post};
 use axum::{Form, Router};
-use maud::{Markup, html};
+use maud::{Html, html};
 use session_tower::{Error, Key, SameOrigin, Session, SessionLayer, Sessions};
 use store_memory::MemoryStore;
 
@@ -13,7 +13,7 @@ use crate::firefox::Firefox;
 use crate::other_sites::{embeds, other_site};
 use crate::server::serve;
 
-async fn payment_return(Form(fields): Form<Vec<(String, String)>>) -> Markup {
+async fn payment_return(Form(fields): Form<Vec<(String, String)>>) -> Html {
     html! {
         form method="post" action="/payment/finish" {
             @for (name, value) in &fields {
@@ -27,16 +27,16 @@ async fn payment_return(Form(fields): Form<Vec<(String, String)>>) -> Markup {
 
 const ORDER: Key<u32> = Key::new("order");
 
-async fn begin(session: Session, page: String) -> Result<Html<String>, Error> {
+async fn begin(session: Session, page: String) -> Result<Page<String>, Error> {
     session.insert(ORDER, &7).await?;
-    Ok(Html(page))
+    Ok(Page(page))
 }
 
-async fn finish(session: Session, fields: String) -> Result<Html<String>, Error> {
+async fn finish(session: Session, fields: String) -> Result<Page<String>, Error> {
     let order = session.take(ORDER).await?;
     let tell_shop =
         "<script>top !== self && top.postMessage(document.body.innerText, '*')</script>";
-    Ok(Html(format!("<p>{order:?} is paid: {fields}{tell_shop}")))
+    Ok(Page(format!("<p>{order:?} is paid: {fields}{tell_shop}")))
 }
 
 async fn the_return_finds_the_session(tab: &impl AnyTab) {

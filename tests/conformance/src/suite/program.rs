@@ -16,14 +16,12 @@ use crate::process;
 impl Suite {
     /// Runs the cases that the program's arguments choose, each as a test of its own. Then it
     /// prints what it has not checked.
-    #[must_use]
     pub fn main(self) -> ExitCode {
         run(vec![(String::new(), self)], Report::default())
     }
 
     /// As [`Suite::main`], for several stores in one program. What a store is called begins the
     /// names of its cases. They run at the same time, so give each store data of its own.
-    #[must_use]
     pub fn main_of(suites: impl IntoIterator<Item = (String, Self)>) -> ExitCode {
         Self::main_with_notes(&[], suites)
     }
@@ -31,7 +29,6 @@ impl Suite {
     /// As [`Suite::main_of`], for this repository's stores, whose other tests close most gaps. Each
     /// note has the first words of a promise, and the line that the closing report prints below it.
     #[doc(hidden)]
-    #[must_use]
     pub fn main_with_notes(
         notes: &'static [(&'static str, &'static str)],
         suites: impl IntoIterator<Item = (String, Self)>,

@@ -221,7 +221,7 @@ impl Model<'_> {
         let step = self.now.earliest..=self.now.latest;
         let is_ending = |s: SessionNo| step.contains(&self.sessions[s].end.sure_until);
         let is_disturbed = self.is_troubled || self.sessions_of(user).into_iter().any(is_ending);
-        let defaults = Some(self.server.lifetime).filter(|_| !is_disturbed);
+        let defaults = (!is_disturbed).then_some(self.server.lifetime);
         self.setup.has(Feature::LimitRefuses) && self.is_at_limit(user, replaces, defaults)
     }
 

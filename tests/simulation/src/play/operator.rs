@@ -160,7 +160,7 @@ impl Player<'_> {
                 .iter()
                 .filter_map(|it| seen(&it["session"]))
                 .collect(),
-            defaults: Some(self.server.settings.lifetime).filter(|_| !is_direct),
+            defaults: (!is_direct).then_some(self.server.settings.lifetime),
         })
     }
 
