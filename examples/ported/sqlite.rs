@@ -5,8 +5,8 @@
 //!
 //! ```toml
 //! axum = "0.8"
-//! maud = { version = "0.27", features = ["axum"] }
-//! password-auth = "1"
+//! maud = { version = "0.28", features = ["axum"] }
+//! password-auth = "2"
 //! serde = { version = "1", features = ["derive"] }
 //! sqlx = { version = "0.9", features = ["runtime-tokio", "sqlite"] }
 //! tokio = { version = "1", features = ["full"] }

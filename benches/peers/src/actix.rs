@@ -1,6 +1,5 @@
 //! actix-session, and actix-identity.
 
-use std::collections::HashMap;
 use std::hint::black_box;
 
 use actix_identity::{Identity, IdentityMiddleware};
@@ -13,15 +12,13 @@ use benches::{
     actix_main, serve_actix,
 };
 use parking_lot::Mutex;
+use serde_json::{Map, Value};
 use time::Duration;
-
-/// The values are JSON texts.
-type State = HashMap<String, String>;
 
 struct Peer {
     store: RedisSessionStore,
     keys: Vec<Mutex<Option<String>>>,
-    state: State,
+    state: Map<String, Value>,
 }
 
 const LIFE: Duration = Duration::minutes(30);
@@ -31,7 +28,7 @@ impl Peer {
         Self {
             store,
             keys: (0..setup.sessions).map(|_| Mutex::default()).collect(),
-            state: setup.payload.entries.iter().cloned().collect(),
+            state: setup.payload.to_object().as_object().unwrap().clone(),
         }
     }
 
@@ -55,7 +52,7 @@ impl Subject for Peer {
     async fn write(&self, at: usize, value: usize) {
         // `update` consumes the state, so a caller that still needs it has to clone it.
         let mut state = self.state.clone();
-        state.insert(COUNTER.to_owned(), value.to_string());
+        state.insert(COUNTER.to_owned(), value.into());
         self.store.update(self.key(at), state, &LIFE).await.unwrap();
     }
 
