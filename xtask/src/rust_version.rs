@@ -1,7 +1,7 @@
 //! Compiles each public crate with the oldest Rust that it promises.
 //!
-//! Our lock file may be for a newer Rust. So that version's cargo chooses the dependencies, as it would for a
-//! new application.
+//! Our lock file may be for a newer Rust. So that version's cargo chooses the dependencies, as
+//! it would for a new application.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -63,7 +63,7 @@ fn free_port() -> u16 {
 
 fn id(node: usize, number: usize) -> [u8; 16] {
     let mut bytes = [0; 16];
-    for (salt, half) in (1..).zip(bytes.chunks_exact_mut(8)) {
+    for (salt, half) in (1..).zip(bytes.as_chunks_mut::<8>().0) {
         let mixed = u64::wrapping_mul(salt, 0x9e37_79b9_7f4a_7c15);
         let mixed = mixed.wrapping_add(((node << 48) + number) as u64);
         let mixed = (mixed ^ mixed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
