@@ -348,17 +348,33 @@ fn a_minority_that_notices_its_losses_one_by_one_writes_nobody_off() {
     assert!(!x.has_quorum());
 }
 
+/// Lets all nodes lose a peer, and the first one hear from the others since.
+fn lose_at(now: Now, [x, others @ ..]: [&mut Replica; 3], peer: &Replica, bytes: [u8; 2]) {
+    x.unlinked(peer.me(), &mut Effects::new());
+    x.set_presence(peer.me(), Presence::Down, &mut Effects::new());
+
+    let others = others.map(|other| {
+        lose(other, peer);
+        talk(x, other);
+        other
+    });
+    x.tick(now, &mut Effects::new());
+
+    for (other, byte) in others.into_iter().zip(bytes) {
+        create(other, byte);
+        talk(x, other);
+    }
+    x.tick(now, &mut Effects::new());
+}
+
 #[test]
 fn a_voter_that_returns_is_not_taken_for_the_successor_of_a_lost_host() {
     let ([mut x, mut y, mut z, mut flapping], _) = cluster();
     tick(&mut x, 0);
 
     // It is absent for so long that it is written off.
-    lose(&mut x, &flapping);
-    for (other, byte) in [(&mut y, 8), (&mut z, 9)] {
-        create(other, byte);
-        talk(&mut x, other);
-    }
+    lose_at(after(30), [&mut x, &mut y, &mut z], &flapping, [8, 9]);
+    assert!(x.is_absent_voter(flapping.me()));
     x.tick(after(60), &mut Effects::new());
     assert!(!x.is_absent_voter(flapping.me()));
 
@@ -368,13 +384,6 @@ fn a_voter_that_returns_is_not_taken_for_the_successor_of_a_lost_host() {
     talk(&mut x, &mut flapping);
     x.tick(after(61), &mut Effects::new());
 
-    x.unlinked(z.me(), &mut Effects::new());
-    x.set_presence(z.me(), Presence::Down, &mut Effects::new());
-    x.tick(after(62), &mut Effects::new());
-    for (other, byte) in [(&mut y, 10), (&mut flapping, 11)] {
-        create(other, byte);
-        talk(&mut x, other);
-    }
-    x.tick(after(63), &mut Effects::new());
+    lose_at(after(62), [&mut x, &mut y, &mut flapping], &z, [10, 11]);
     assert!(x.is_absent_voter(z.me()));
 }
