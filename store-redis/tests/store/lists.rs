@@ -127,8 +127,13 @@ async fn a_busy_session_does_not_make_its_users_sign_in_start_again() {
     proxy.set(Traffic::Delayed(Duration::from_millis(50)));
 
     let id = SessionId::generate(busy.shard());
-    // Under so low a limit, the sessions are read first.
-    let (record, limit) = (new_record(), at_most(5));
+    // Under so low a limit that evicts, the sessions are read first.
+    let policy = LimitPolicy::EndOldest;
+    let limit = SignInLimit {
+        policy,
+        ..at_most(5)
+    };
+    let record = new_record();
     let changing = async { while write(&near, busy, "n", "1").await.unwrap() {} };
     let lists = || count(&server, "commandstats", "cmdstat_zrange:calls=");
     let before = lists();
