@@ -42,7 +42,7 @@ async fn a_server_of_a_release_neither_lists_nor_counts_the_records_of_attempts(
         assert_eq!(counter.send("count", "sessions").await, "1", "{store}");
 
         // It leaves them alone, too.
-        old.signed_in("bob").await.sign_out().await;
+        old.signed_in("alice").await.sign_out().await;
         assert_eq!(guess(&new).await, 429, "{store}");
 
         drop((old, new, counter));
