@@ -1,0 +1,40 @@
+//! The failure of the store in `load_ahead`, which later calls of the request get without waiting.
+//!
+//! | the call | gets it for | because |
+//! |---|---|---|
+//! | the first use | 30 s | the handler may by now hold the connection that its user's load would take |
+//! | one that needs no user, such as a sign-out | 100 ms | it must not wait twice, but the store may be back |
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::loaded_users::MAX_AGE_AT_FIRST_USE;
+use crate::session::error::SessionError;
+use crate::store::wait;
+
+/// The time for which another attempt would only fail in the same way.
+const JUST_NOW: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub(crate) struct EarlyFailure {
+    error: SessionError,
+    at: Instant,
+}
+
+impl EarlyFailure {
+    pub(crate) fn new(error: SessionError) -> Self {
+        let at = wait::now();
+        Self { error, at }
+    }
+
+    /// Returns the error, unless it is long past, as for an upload.
+    pub(super) fn for_first_use(&self) -> Option<SessionError> {
+        (wait::now() - self.at < MAX_AGE_AT_FIRST_USE).then(|| self.error.clone())
+    }
+
+    /// Returns the error if the store has only just failed.
+    pub(super) fn for_another_load(&self) -> Option<SessionError> {
+        (wait::now() - self.at < JUST_NOW).then(|| self.error.clone())
+    }
+}
