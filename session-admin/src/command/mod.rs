@@ -67,7 +67,8 @@ pub fn main() -> ExitCode {
 /// Prints warnings, such as one about a session that cannot be read and is left out. Those of
 /// the stores are only about connections, and errors report these.
 fn print_warnings() {
-    let targets = ["session_core", "store_url"].map(|target| (target, LevelFilter::WARN));
+    let targets = ["sessions", "session_core", "store_url"];
+    let targets = targets.map(|target| (target, LevelFilter::WARN));
     tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .without_time()

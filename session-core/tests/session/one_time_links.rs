@@ -344,6 +344,19 @@ async fn the_end_of_links_is_retried_and_spares_those_asked_for_since() {
     check(&world, &later).await.unwrap();
 }
 
+/// SECURITY 145. The command `sessions` exits as soon as the call returns.
+#[tokio::test(start_paused = true)]
+async fn without_background_writes_a_sign_out_waits_for_the_end_of_links() {
+    let world = World::with(|builder| builder.users(Db::default()).background_writes(false));
+    let intruder = world.signed_in("alice").await;
+    let token = ask(&world, &intruder).await.unwrap();
+
+    world.store.set_round_trip(Duration::from_secs(2));
+    world.sessions.sign_out_user("alice").await.unwrap();
+    world.store.set_round_trip(Duration::ZERO);
+    assert_fails!(check(&world, &token).await, InvalidLink);
+}
+
 /// SECURITY 145. A visitor's link would survive the sign-out of the intruder who has asked for it.
 #[tokio::test]
 async fn a_request_whose_session_cannot_be_loaded_gets_no_link() {
