@@ -13,7 +13,7 @@ use session_core::store::wait::{Deadline, Turns};
 use session_core::store::{
     ApplyOutcome, Bounds, Change, ClockSource, CreateOutcome, LoadOutcome, NewRecord, Record,
     SessionId, Shard, SignInLimit, SignInOutcome, StateMachine, StoreError, StoreFacts, Subject,
-    Timestamp,
+    Ticket, Timestamp,
 };
 use session_core::{Clock as _, JsonText, LimitPolicy, SystemClock, Timeouts};
 use tokio::sync::Mutex;
@@ -70,6 +70,11 @@ impl Server for Remote {
 
     fn clock(&self) -> &ServerClock {
         &self.clock
+    }
+
+    /// No subject has this mark, so every guess of room is wrong.
+    fn mark_of_room(&self, _: usize) -> Option<String> {
+        Some("room".to_owned())
     }
 
     fn turns(&self) -> &Turns<SessionId> {
@@ -245,4 +250,27 @@ async fn a_call_that_only_waited_for_others_is_no_outage() {
     let _turn = server.turns.turn(id).await;
     let late = commit::apply(&server, id, &set("b", "2"), Some(&old), soon()).await;
     assert!(late.unwrap_err().is_contention());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sign_in_that_times_out_after_a_wrong_guess_of_room_is_an_outage() {
+    let server = Remote::new(0);
+    let subject = Subject::new("alice").unwrap();
+    let id = SessionId::generate(server.facts.sharding.shard_of(&subject));
+    let limit = NonZeroUsize::new(10).map(|max| SignInLimit {
+        max,
+        policy: LimitPolicy::EndOldest,
+    });
+
+    let state = server.state.lock().await;
+    let ticket = Ticket::new(subject.clone(), state.fence(&subject), SystemClock.now());
+    let stall = async move {
+        tokio::time::sleep(Duration::from_secs(11)).await;
+        drop(state);
+    };
+
+    let record = new();
+    let sign_in = commit::sign_in(&server, &ticket, id, &record, limit, soon());
+    let (late, ()) = tokio::join!(sign_in, stall);
+    assert!(!late.unwrap_err().is_contention());
 }
