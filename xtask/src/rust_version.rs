@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::process::Command;
 
 use crate::files::describe;
 use crate::steps::{Context, Report};
@@ -37,7 +38,13 @@ fn compile(workspace: &Workspace, version: &str, dependencies: &str) -> Result<(
     let lock_file = manifest.with_extension("lock");
     fs::remove_file(&lock_file).map_err(describe(&lock_file))?;
 
-    let mut cargo = tools::cargo_of(workspace, version, &[])?;
+    // The promised version is often the latest, which conda-forge gets only weeks later.
+    let own = process::output(Command::new("rustc").arg("--version"), process::LIMIT)?;
+    let mut cargo = if own.contains(&format!("rustc {version}.")) {
+        workspace.cargo(&[])
+    } else {
+        tools::cargo_of(workspace, version, &[])?
+    };
     cargo.args(["check", "--quiet", "--keep-going", "--manifest-path"]);
     process::show(cargo.arg(manifest))
         .map_err(|why| format!("Rust {version} is too old ({why}): see above"))
