@@ -223,6 +223,7 @@ impl<'a> Tab<'a> {
             clock: self.site.world.clock.clone(),
             log,
             has_users: self.site.world.setup.has(Feature::Users),
+            pool_delay: self.site.pool_delay,
             entry: self.trace.entry.clone(),
             refresh_token,
         };

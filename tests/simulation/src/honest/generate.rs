@@ -35,6 +35,10 @@ const PROCEDURES: [Procedure; 4] = [
 /// In seconds. The longest outlasts a ticket, a pending sign-in and an access token.
 const OUTAGES: [u64; 8] = [1, 1, 5, 5, 40, 40, 90, 700];
 
+/// In seconds. Each is long enough for a keep-alive, and for a short outage to end. None is as long
+/// as 30 s, after which the manual says that a user is loaded again.
+const POOL_DELAYS: [u64; 4] = [2, 4, 10, 20];
+
 /// In seconds. The longest makes a renewal due, and an access token expire.
 const PAUSES: [u64; 8] = [0, 0, 1, 20, 70, 200, 960, 960];
 
@@ -122,9 +126,17 @@ impl Generator {
         if self.chance(0.5) {
             self.steps.push(Step::SlowStore(self.rng.u8(..)));
         }
-        if self.chance(0.4) {
+
+        let has_outage = self.chance(0.4);
+        if has_outage {
             let outage = self.outage();
             self.steps.push(Step::Outage(outage));
+        }
+
+        // The sessions and the users are often in one database.
+        if self.chance(if has_outage { 0.5 } else { 0.1 }) {
+            let seconds = self.pick(&POOL_DELAYS);
+            self.steps.push(Step::SlowPool(seconds));
         }
 
         let first = self.devices[self.rng.usize(..self.devices.len())];

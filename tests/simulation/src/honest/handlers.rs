@@ -54,6 +54,10 @@ pub(super) struct Log {
     pub(super) sign_in_began: Option<Duration>,
     /// Set once the handler has saved a new password, or signed its user out everywhere.
     pub(super) has_ended_sessions: bool,
+    /// The time for which the handler waited for its connection, because the pool was slow.
+    pub(super) pool_delay: Duration,
+    /// Set if `Users::load` was called while the handler held a connection.
+    pub(super) has_needed_two_connections: bool,
 }
 
 /// The body of a response.
@@ -70,6 +74,7 @@ pub(super) struct Context {
     pub(super) clock: SimulatedClock,
     pub(super) log: Arc<Mutex<Log>>,
     pub(super) has_users: bool,
+    pub(super) pool_delay: Duration,
     /// The name of the entry that a write adds.
     pub(super) entry: String,
     pub(super) refresh_token: String,
@@ -82,12 +87,29 @@ impl Context {
         session: SessionHandle,
         tokens: Tokens,
     ) -> Result<Body, Rejection> {
-        // A page that shows or writes entries does so within a transaction.
-        let _connection = match page {
-            Page::Of(action) if action.uses_entries() => Some(self.database.connection().await),
-            _ => None,
-        };
+        let respond = self.respond(page, session, tokens);
+        if !matches!(page, Page::Of(action) if action.uses_entries()) {
+            return respond.await;
+        }
 
+        // A timer of no time would reorder tasks.
+        if !self.pool_delay.is_zero() {
+            sleep(self.pool_delay).await;
+            self.log.lock().pool_delay = self.pool_delay;
+        }
+
+        // A page that shows or writes entries does so within a transaction.
+        let (response, has_loaded_user) = self.database.transaction(Box::pin(respond)).await;
+        self.log.lock().has_needed_two_connections = has_loaded_user;
+        response
+    }
+
+    async fn respond(
+        &self,
+        page: Page,
+        session: SessionHandle,
+        tokens: Tokens,
+    ) -> Result<Body, Rejection> {
         let mut body = Body::default();
         match page {
             Page::Of(action @ (Action::Read | Action::Poll)) => {

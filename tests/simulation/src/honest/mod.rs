@@ -44,6 +44,8 @@ pub(crate) enum Step {
     Crowd(Crowd),
     /// Calls to the store take some milliseconds, as follows from this seed.
     SlowStore(u8),
+    /// The scene's pages wait so many seconds for their connection, after their extractors.
+    SlowPool(u64),
     /// All servers take this step of a procedure, before the scene's visits.
     Deploy(Procedure, usize),
     /// The scene and its outage end, and so many seconds pass.
@@ -317,6 +319,7 @@ impl Playable for Step {
             })],
             Self::Crowd(crowd) => crowd.simpler().into_iter().map(Self::Crowd).collect(),
             Self::Pause(_) => vec![Self::Pause(0)],
+            Self::SlowPool(_) => vec![Self::SlowPool(2)],
             Self::SlowStore(_) | Self::Deploy(..) => Vec::new(),
         }
     }

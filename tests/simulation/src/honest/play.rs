@@ -48,6 +48,8 @@ pub(super) struct Site<'a> {
     played: Vec<Played>,
     /// The outage of the current scene.
     outage: Option<Outage>,
+    /// The time for which the pages of the current scene wait for their connection.
+    pub(super) pool_delay: Duration,
     withheld: Option<Excuse>,
     /// The names of the excuses that were used.
     excuses: RefCell<BTreeSet<String>>,
@@ -66,6 +68,7 @@ impl<'a> Site<'a> {
             lines: RefCell::default(),
             played: Vec::new(),
             outage: None,
+            pool_delay: Duration::ZERO,
             withheld,
             excuses: RefCell::default(),
         }
@@ -106,6 +109,11 @@ impl<'a> Site<'a> {
                     Box::pin(crowd.play(self)).await?;
                 }
                 Step::SlowStore(seed) => self.world.network.slow_down(seed),
+                Step::SlowPool(seconds) => {
+                    let line = format!("Pages wait {seconds} s for their connection");
+                    self.lines.get_mut().push(line);
+                    self.pool_delay = Duration::from_secs(seconds);
+                }
                 Step::Deploy(procedure, stage) => {
                     let stages = procedure.steps(self.world.setup.first_settings());
                     self.start(stages[stage]).await?;
@@ -129,6 +137,7 @@ impl<'a> Site<'a> {
         }
 
         self.world.network.heal();
+        self.pool_delay = Duration::ZERO;
         advance(pause).await;
         Ok(())
     }
@@ -153,11 +162,19 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    /// Checks that each error of a visit has a reason.
+    /// Checks that no request of a visit could starve the pool, and that each error has a reason.
     fn check_responses(&self, trace: &Trace) -> Checked {
         let history = self.history_of(trace.visit.device);
         for exchange in &trace.exchanges {
             let Exchange { page, outcome, .. } = exchange;
+
+            // As many such requests as there are connections would all wait for each other.
+            ensure!(
+                !exchange.log.has_needed_two_connections,
+                "a page holds a connection while its user is loaded",
+                (page, exchange.sent)
+            );
+
             let has_reason = history.is_due(trace, exchange)
                 || self.accepts_any(history.excuses_for_refusal(trace, exchange));
             ensure!(has_reason, "{page:?} gets {outcome:?}", exchange.sent);
@@ -188,7 +205,7 @@ impl<'a> Site<'a> {
                 continue;
             }
             let mut exchanges = trace.exchanges.iter();
-            let has_waited = exchanges.any(|exchange| exchange.answered >= exchange.arrived + HANG);
+            let has_waited = exchanges.any(|exchange| exchange.time_in_product() >= HANG);
             let is_prompt = !has_waited || self.may_search(shard, trace.visit, traces);
             ensure!(is_prompt, "a user of a healthy shard waits", action);
             // Requests get a 503 while their session changes the password.

@@ -81,6 +81,11 @@ impl Exchange {
         matches!(self.outcome, Outcome::Refused(503, _))
     }
 
+    /// The time that the server took, apart from the wait for a slow pool.
+    pub(super) fn time_in_product(&self) -> Duration {
+        (self.answered - self.arrived).saturating_sub(self.log.pool_delay)
+    }
+
     pub(super) const fn signs_in(&self) -> bool {
         matches!(self.page, Page::Of(action) if action.signs_in())
     }

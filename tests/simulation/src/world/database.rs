@@ -1,5 +1,6 @@
 //! The application's table of users, which all servers share.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -12,6 +13,11 @@ use crate::story::Point;
 
 /// The size of the pool, which `Users` shares with the handlers.
 const CONNECTIONS: usize = 2;
+
+tokio::task_local! {
+    /// Exists within a transaction, and is set once that has called `Users::load`.
+    static HAS_LOADED_USER: Cell<bool>;
+}
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Row {
@@ -56,7 +62,15 @@ impl Database {
         })))
     }
 
-    pub(crate) async fn connection(&self) -> OwnedSemaphorePermit {
+    /// Holds a connection during `work`. Also returns whether that has called `Users::load`.
+    pub(crate) async fn transaction<T>(&self, work: impl Future<Output = T>) -> (T, bool) {
+        let _connection = self.connection().await;
+
+        let watched = async { (work.await, HAS_LOADED_USER.with(Cell::get)) };
+        HAS_LOADED_USER.scope(Cell::new(false), watched).await
+    }
+
+    async fn connection(&self) -> OwnedSemaphorePermit {
         let pool = Arc::clone(&self.0.lock().pool);
         pool.acquire_owned().await.unwrap()
     }
@@ -92,10 +106,8 @@ impl Database {
 /// The `Users` hook of one server.
 pub(super) struct Hook(pub(super) Database, pub(super) Hold);
 
-impl Users for Hook {
-    type User = Row;
-
-    async fn load(&self, id: &Subject) -> Result<Option<Row>, BoxError> {
+impl Hook {
+    async fn query(&self, id: &Subject) -> Result<Option<Row>, BoxError> {
         let Self(database, hold) = self;
         hold.pass(Point::Call).await;
         let _connection = database.connection().await;
@@ -107,6 +119,16 @@ impl Users for Hook {
         }
         let row = state.rows.iter().find(|it| it.user.name() == id.as_str());
         Ok(row.copied().filter(|it| !it.is_banned))
+    }
+}
+
+impl Users for Hook {
+    type User = Row;
+
+    fn load(&self, id: &Subject) -> impl Future<Output = Result<Option<Row>, BoxError>> + Send {
+        // Not in the future, which may be given a task of its own.
+        let _ = HAS_LOADED_USER.try_with(|has_loaded| has_loaded.set(true));
+        self.query(id)
     }
 
     fn id(row: &Row) -> String {
