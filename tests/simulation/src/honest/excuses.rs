@@ -289,7 +289,21 @@ impl<'a> History<'a> {
             trace.visit.action == Action::SignOutEverywhereAndIn && trace.has_failed()
         };
 
+        // E22: an app revokes its own tokens last. If this device signs it out while that request
+        // runs, the app is refused although its wish has been granted.
+        let has_crossed = |of_app: &Exchange| {
+            let is_meanwhile = |own: &Exchange| {
+                ends_others(own) && own.arrived <= of_app.answered && of_app.arrived <= own.answered
+            };
+            of_app.page == Page::Of(Action::SignOutOthers)
+                && matches!(of_app.outcome, Outcome::Refused(401, _))
+                && !of_app.has_expired_token
+                && self.exchanges().any(is_meanwhile)
+        };
+        let apps = self.others().filter(|other| other.device.has_tokens());
+
         self.others().flat_map(Self::exchanges).any(ends_others)
+            || apps.flat_map(Self::exchanges).any(has_crossed)
             || self.visits().any(has_only_signed_out)
     }
 
