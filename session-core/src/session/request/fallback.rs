@@ -26,14 +26,18 @@ impl SessionHandle {
             return false;
         };
 
-        // A sign-in, its first step and a sign-out all mean to replace the cookie.
+        // A sign-in and a sign-out mean to replace the cookie. So does a first step, unless another
+        // tab has completed its sign-in.
         let is_first_step = live
             .record
             .get(PENDING)
             .or(live.record.get(TICKET))
             .is_some();
-        if live.subject().is_some() || is_first_step || state.has_signed_out {
+        if live.subject().is_some() || state.has_signed_out {
             return false;
+        }
+        if is_first_step {
+            return state.is_overtaken;
         }
         if state.has_foreign_cookie {
             return true;

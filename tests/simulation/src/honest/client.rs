@@ -240,10 +240,17 @@ impl<'a> Tab<'a> {
             Page::Of(Action::SignIn) => ("/", None),
             _ => ("/api", Some(credentials.authorization())),
         };
+
+        // Only a browser's name gets a fallback cookie, which the excuses for carts do not know.
+        let mut user_agent = device.user_agent();
+        if page == Page::Password {
+            user_agent.1.insert_str(0, "Mozilla/5.0 ");
+        }
+
         Request {
             path,
             is_get: matches!(page, Page::Of(action) if action.reads()),
-            headers: [device.user_agent()].into_iter().chain(header).collect(),
+            headers: [user_agent].into_iter().chain(header).collect(),
             handler,
             ..Request::default()
         }

@@ -307,8 +307,8 @@ impl<'a> Site<'a> {
         for device in Device::ALL {
             let (_, user_agent) = device.user_agent();
             let is_suspected = events.iter().any(|event| {
-                event.kind == EventKind::ReuseSuspected
-                    && event.client.browser.as_deref().unwrap() == user_agent
+                let name = || event.client.browser.as_deref().unwrap().rsplit(' ').next();
+                event.kind == EventKind::ReuseSuspected && name() == Some(user_agent.as_str())
             });
 
             if is_suspected {
