@@ -38,11 +38,15 @@ impl Sessions {
 
     /// Returns the result of a call, or `None` if it takes longer than `limit`.
     pub(crate) async fn timeout<F: Future>(&self, limit: Duration, call: F) -> Option<F::Output> {
-        let Some(timer) = self.timer(limit) else {
-            return Some(call.await);
+        // A call that is ready at once never sets the timer.
+        let expiry = async {
+            match self.timer(limit) {
+                Some(timer) => timer.await,
+                None => std::future::pending().await,
+            }
         };
 
-        match select(pin!(call), pin!(timer)).await {
+        match select(pin!(call), pin!(expiry)).await {
             Either::Left((result, _)) => Some(result),
             Either::Right(_) => None,
         }
