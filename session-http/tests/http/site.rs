@@ -142,6 +142,21 @@ fn a_chosen_cookie_works_in_development_and_in_production() {
 }
 
 #[tokio::test]
+async fn renaming_the_cookie_of_a_site_without_https_signs_nobody_out() {
+    let mut world = World::with(transport("http://localhost"));
+    let token = world.signed_in("alice").await;
+
+    let renamed = CookieOptions::new()
+        .with_name("__Host-shop")
+        .with_former(PreviousCookie::new("__Host-id"));
+    world.transport = transport("http://localhost").with_cookie(renamed.build().unwrap());
+
+    let request = Request::get("/").header("cookie", format!("id={token}"));
+    let done = world.play(request, nothing).await;
+    assert_eq!(done.subject().await.as_deref(), Some("alice"));
+}
+
+#[tokio::test]
 async fn changing_the_address_of_a_live_site_signs_nobody_out() {
     let mut world = World::with(transport("https://example.com:8443"));
     let cookie = world.transport.cookie().clone();
