@@ -346,7 +346,7 @@ async fn the_end_of_links_is_retried_and_spares_those_asked_for_since() {
 
 /// SECURITY 145. The command `sessions` exits as soon as the call returns.
 #[tokio::test(start_paused = true)]
-async fn without_background_writes_a_sign_out_waits_for_the_end_of_links() {
+async fn without_background_writes_a_command_waits_for_the_end_of_links() {
     let world = World::with(|builder| builder.users(Db::default()).background_writes(false));
     let intruder = world.signed_in("alice").await;
     let token = ask(&world, &intruder).await.unwrap();
@@ -355,6 +355,19 @@ async fn without_background_writes_a_sign_out_waits_for_the_end_of_links() {
     world.sessions.sign_out_user("alice").await.unwrap();
     world.store.set_round_trip(Duration::ZERO);
     assert_fails!(check(&world, &token).await, InvalidLink);
+}
+
+/// Its client may give up, and would then lack its new cookie.
+#[tokio::test(start_paused = true)]
+async fn a_request_never_waits_long_for_the_end_of_links() {
+    let world = World::with(|builder| builder.users(Db::default()).background_writes(false));
+    let jar = world.signed_in("alice").await;
+    ask(&world, &jar).await.unwrap();
+
+    let _hanging = world.store.pause(&[Verb::Delete]);
+    let session = world.request(&jar);
+    let signing_out = tokio::time::timeout(Duration::from_secs(1), session.sign_out_others());
+    signing_out.await.unwrap().unwrap();
 }
 
 /// SECURITY 145. A visitor's link would survive the sign-out of the intruder who has asked for it.
