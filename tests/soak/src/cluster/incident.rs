@@ -171,7 +171,7 @@ async fn absent_in_update(cluster: &Cluster, incident: Incident) -> Result<(), S
 
     // The node rejoins, or says that it must be restarted. The others never believe its copies.
     let ended = [ends_before, ends_after];
-    let must_restart = |health: &Health| health.says("restart it");
+    let must_restart = |health: &Health| health.says("this node was removed");
     eventually("the third node returns", async || {
         cluster.refuse(&[A, B], &ended).await?;
         let health = cluster.health(C).await?;
