@@ -17,7 +17,7 @@ use crate::state::{Incarnation, Item, State};
 use crate::wire::Message;
 
 /// The number of a lookup whose reply nobody waits for: it fetches the rest of a session of which
-/// only a part has arrived.
+/// only a part has arrived, or asks for a sign of life.
 pub(super) const UNATTENDED: u64 = 0;
 /// The maximum number of lookups in a second.
 const LOOKUP_RATE: u32 = 10_000;
