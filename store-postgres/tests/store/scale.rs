@@ -1,5 +1,5 @@
-//! The cost of the statements on Postgres: no scans of whole tables, and touches that no index
-//! sees.
+//! The cost of the statements on Postgres: no scans of whole tables, no planning for each call, and
+//! touches that no index sees.
 //!
 //! `SESSION_TEST_ROWS` sets the number of sessions, 20,000 unless set.
 
@@ -117,6 +117,30 @@ async fn no_statement_reads_a_whole_table() {
         assert_eq!(whole, whole_before, "{table} was read from end to end");
         assert!(by_index > by_index_before, "{table} was not read");
     }
+}
+
+/// Planning a write takes the server about as long as running it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_keeps_the_plans_of_its_statements() {
+    // Only a connection can see its own statements. The pages of a scan are worth their plans.
+    const WATCH: &str = "
+        CREATE FUNCTION {}.watch() RETURNS trigger LANGUAGE plpgsql AS $$
+        DECLARE
+            replanned text := max(statement) FROM pg_prepared_statements
+                WHERE custom_plans > 5 AND statement NOT LIKE '%ORDER BY id LIMIT $2%';
+        BEGIN
+            ASSERT replanned IS NULL, 'planned for every call: ' || replanned;
+            RETURN NEW;
+        END $$;
+        CREATE TRIGGER watch BEFORE INSERT ON {}.session_records
+        FOR EACH ROW EXECUTE FUNCTION {}.watch()";
+
+    let schema = Schema::new();
+    drop(filled(&schema).await);
+    schema.run(WATCH).await;
+
+    let store = schema.builder().connections(2).connect().await.unwrap();
+    exercise(&store).await;
 }
 
 /// A heap-only update writes no index, and leaves nothing to vacuum.
