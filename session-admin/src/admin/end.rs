@@ -3,6 +3,8 @@
 //! Outside the application, the command cannot write to that log. It leaves a *notice* in the store
 //! instead, which the application logs.
 
+use std::collections::BTreeSet;
+
 use futures_util::StreamExt as _;
 use session_core::adapter::{EndedSessions, children_of};
 use session_core::store::encryption::Hidden;
@@ -98,7 +100,7 @@ impl Admin {
     }
 
     async fn end_user(&self, name: &str, replies: &Sender<Reply>) -> Result<u64, Failure> {
-        let (user, ended) = self.sign_out(name).await?;
+        let (user, ended) = self.sign_out(name, replies).await?;
         if ended.is_empty() && self.is_external {
             let step = "no sessions found yet; checking for encrypted user names";
             send_progress(replies, step);
@@ -124,7 +126,11 @@ impl Admin {
         Ok(number(ended.len()))
     }
 
-    async fn sign_out(&self, name: &str) -> Result<(Subject, Ended), Failure> {
+    async fn sign_out(
+        &self,
+        name: &str,
+        replies: &Sender<Reply>,
+    ) -> Result<(Subject, Ended), Failure> {
         // If the keys are unreachable, the sign-out below knows whether it can do without them.
         let hidden = match self.hidden().await {
             Err(_) if !self.is_external => Hidden::Nothing,
@@ -134,19 +140,37 @@ impl Admin {
 
         let mut children = Vec::new();
         let listed = self.sessions.store().sessions_of(&user).await;
-        for (_, record) in listed.unwrap_or_default() {
-            children.extend(self.children_of(&record).await);
+        let listed = listed.unwrap_or_default();
+        for (_, record) in &listed {
+            children.extend(self.children_of(record).await);
         }
 
-        let ended = self
-            .sessions
-            .sign_out_user_except(&user, None)
-            .await?
-            .into_iter()
-            .map(|id| (id, Some(user.clone())))
-            .chain(children)
-            .collect();
-        Ok((user, ended))
+        let with_user = |ids: Vec<_>| ids.into_iter().map(|id| (id, Some(user.clone())));
+        match self.sessions.sign_out_user_except(&user, None).await {
+            Ok(ids) => {
+                let ended = with_user(ids).chain(children).collect();
+                Ok((user, ended))
+            }
+            // It may have failed only at the user's links. A second run finds nothing to report.
+            Err(error) => {
+                let ended: Ended = with_user(self.ended_among(&user, &listed).await).collect();
+                if !ended.is_empty() {
+                    self.report(EndedSessions::These(ended), replies).await;
+                }
+                Err(error.into())
+            }
+        }
+    }
+
+    /// Returns those of a user's sessions that are known to have ended since they were listed.
+    async fn ended_among(&self, user: &Subject, listed: &[(SessionId, Record)]) -> Vec<SessionId> {
+        let Ok(left) = self.sessions.store().sessions_of(user).await else {
+            return Vec::new();
+        };
+
+        let left: BTreeSet<_> = left.into_iter().map(|(id, _)| id).collect();
+        let ids = listed.iter().map(|(id, _)| *id);
+        ids.filter(|id| !left.contains(id)).collect()
     }
 
     /// Prevents the adoption of sessions from the application's legacy session system, for one user

@@ -1,12 +1,17 @@
-//! Invalid arguments, files of other programs, and output that cannot be written.
+//! Invalid arguments, files of other programs, output that cannot be written, and partial failures.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
-use session_core::Sessions;
+use async_trait::async_trait;
+use session_core::store::metadata::NOTICES;
+use session_core::store::{Record, SessionId, SessionStore as _};
+use session_core::{ErrorKind, Sessions, StoreError, Subject};
+use store_memory::MemoryStore;
+use test_intercept::{Intercept, Interceptor};
 
-use crate::support::{fill, run};
+use crate::support::{fill, id_of, run, sign_in};
 
 #[test]
 fn usage_errors_say_how_to_correct_them() {
@@ -142,4 +147,42 @@ async fn an_export_that_does_not_fit_on_the_disk_fails() {
         .stdout(full.unwrap())
         .status();
     assert_eq!(status.unwrap().code(), Some(3));
+}
+
+/// Fails to list any one-time links, as if their shard were down.
+#[derive(Debug)]
+struct FailsAtLinks;
+
+#[async_trait]
+impl Interceptor<MemoryStore> for FailsAtLinks {
+    async fn sessions_of(
+        &self,
+        store: &MemoryStore,
+        subject: &Subject,
+    ) -> Result<Vec<(SessionId, Record)>, StoreError> {
+        if subject.as_str().starts_with("session:link:") {
+            return Err(StoreError::new("memory", ErrorKind::Unavailable));
+        }
+        store.sessions_of(subject).await
+    }
+}
+
+#[tokio::test]
+async fn a_sign_out_that_leaves_links_fails_and_still_records_who_ended_the_sessions() {
+    let store = MemoryStore::new();
+    let sessions = Sessions::builder(Intercept::new(store.clone(), FailsAtLinks))
+        .background_writes(false)
+        .cleanup_interval(None)
+        .build();
+    let id = id_of(&sign_in(&sessions, "alice").await).await;
+
+    let request = r#"{"end": {"whose": {"user": "alice"}, "by": {"name": "carol"}}}"#;
+    let replies = session_admin::carry_out(sessions.clone(), true, request).await;
+    assert_ne!(replies.unwrap().last().unwrap(), r#""done""#);
+    assert!(sessions.devices_of("alice").await.unwrap().is_empty());
+
+    let notices = store.sessions_of(&Subject::new(NOTICES).unwrap()).await;
+    let [(_, notice)] = <[_; 1]>::try_from(notices.unwrap()).unwrap();
+    let notice = notice.get("session:notice").unwrap();
+    assert!(notice.contains("carol") && notice.contains(&id), "{notice}");
 }

@@ -344,16 +344,33 @@ async fn the_end_of_links_is_retried_and_spares_those_asked_for_since() {
     check(&world, &later).await.unwrap();
 }
 
-/// SECURITY 145. The command `sessions` exits as soon as the call returns.
+/// SECURITY 145. A command exits as soon as the call returns.
 #[tokio::test(start_paused = true)]
-async fn without_background_writes_a_command_waits_for_the_end_of_links() {
+async fn a_command_waits_for_the_end_of_links() {
+    for retries in [true, false] {
+        let world = World::with(|builder| builder.users(Db::default()).background_writes(retries));
+        let intruder = world.signed_in("alice").await;
+        let token = ask(&world, &intruder).await.unwrap();
+
+        world.store.set_round_trip(Duration::from_secs(2));
+        world.sessions.sign_out_user("alice").await.unwrap();
+        world.store.set_round_trip(Duration::ZERO);
+        assert_fails!(check(&world, &token).await, InvalidLink);
+    }
+}
+
+/// SECURITY 145.
+#[tokio::test(start_paused = true)]
+async fn a_command_without_retries_fails_until_the_links_have_ended() {
     let world = World::with(|builder| builder.users(Db::default()).background_writes(false));
     let intruder = world.signed_in("alice").await;
     let token = ask(&world, &intruder).await.unwrap();
 
-    world.store.set_round_trip(Duration::from_secs(2));
+    world.store.fail_all(&[Verb::Delete], Fault::Refused);
+    assert_fails!(world.sessions.sign_out_user("alice").await, Store(_));
+
+    world.store.heal();
     world.sessions.sign_out_user("alice").await.unwrap();
-    world.store.set_round_trip(Duration::ZERO);
     assert_fails!(check(&world, &token).await, InvalidLink);
 }
 
