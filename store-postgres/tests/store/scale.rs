@@ -119,7 +119,7 @@ async fn no_statement_reads_a_whole_table() {
     }
 }
 
-/// Planning a write takes the server about as long as running it.
+/// After five calls, the server keeps a statement's plan, unless the values promise a cheaper one.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_keeps_the_plans_of_its_statements() {
     // Only a connection can see its own statements. The pages of a scan are worth their plans.
