@@ -70,6 +70,7 @@ impl Workspace {
         let manifest = folder.join("Cargo.toml");
         let text = format!(
             "[package]\nname = \"application\"\nedition = \"2024\"\n[workspace]\n\
+             [lints.cargo]\nunused_dependencies = \"allow\"\n\
              [profile.dev]\ndebug = false\n[dependencies]\n{dependencies}"
         );
         fs::create_dir_all(folder.join("src"))
