@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use session_core::adapter::{Presented, RequestOrigin};
-use session_core::{EventKind, LimitPolicy, LinkPurpose, LinkRefusal, SessionError, TokenFormat};
+use session_core::{
+    EventKind, LimitPolicy, LinkPurpose, LinkRefusal, SessionError, SessionHandle, TokenFormat,
+};
 use test_example::{Db, User};
 use test_intercept::{Fault, Verb};
 use tokio::time::sleep;
@@ -357,6 +359,23 @@ async fn a_command_waits_for_the_end_of_links() {
         world.store.set_round_trip(Duration::ZERO);
         assert_fails!(check(&world, &token).await, InvalidLink);
     }
+}
+
+/// SECURITY 145. A program without a framework may exit as soon as `run` returns.
+#[tokio::test(start_paused = true)]
+async fn run_waits_for_the_end_of_links() {
+    let world = World::with(|builder| builder.users(Db::default()).background_writes(true));
+    let link = ask(&world, &world.signed_in("alice").await).await.unwrap();
+
+    let signing_out = async |session: SessionHandle| {
+        session.sign_in_as(&User::new("alice")).await?;
+        world.store.set_round_trip(Duration::from_secs(2));
+        session.sign_out_everywhere().await?;
+        world.store.set_round_trip(Duration::ZERO);
+        Ok::<_, SessionError>(())
+    };
+    world.sessions.run(&mut None, signing_out).await.unwrap();
+    assert_fails!(check(&world, &link).await, InvalidLink);
 }
 
 /// SECURITY 145.
