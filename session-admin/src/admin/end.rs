@@ -3,9 +3,9 @@
 //! Outside the application, the command cannot write to that log. It leaves a *notice* in the store
 //! instead, which the application logs.
 
-use std::collections::BTreeSet;
+use std::future::ready;
 
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use session_core::adapter::{EndedSessions, children_of};
 use session_core::store::encryption::Hidden;
 use session_core::store::{SessionId, Subject};
@@ -14,11 +14,14 @@ use tokio::sync::mpsc::Sender;
 
 use super::encryption::{has_alias, user};
 use super::end_all::Visitors;
-use super::{Admin, number, reply};
+use super::{Admin, CONCURRENCY, number, reply};
 use crate::reply::{Failure, Reply};
 use crate::request::{Author, Target};
 
 const NO_SESSION: &str = "no matching sessions to end";
+
+const LINKS_LEFT: &str = "the user has no sessions left, but their one-time links or legacy \
+    sessions may still work: repeat the command until it finds no matching sessions";
 
 /// Sessions with their users, who can no longer be looked up once the sessions have ended.
 type Ended = Vec<(SessionId, Option<Subject>)>;
@@ -145,32 +148,46 @@ impl Admin {
             children.extend(self.children_of(record).await);
         }
 
-        let with_user = |ids: Vec<_>| ids.into_iter().map(|id| (id, Some(user.clone())));
+        let with_user = |id| (id, Some(user.clone()));
         match self.sessions.sign_out_user_except(&user, None).await {
             Ok(ids) => {
-                let ended = with_user(ids).chain(children).collect();
+                let ended = ids.into_iter().map(with_user).chain(children).collect();
                 Ok((user, ended))
             }
-            // It may have failed only at the user's links. A second run finds nothing to report.
             Err(error) => {
-                let ended: Ended = with_user(self.ended_among(&user, &listed).await).collect();
-                if !ended.is_empty() {
-                    self.report(EndedSessions::These(ended), replies).await;
-                }
+                let own = listed.iter().map(|(id, _)| with_user(*id));
+                self.report_partial_sign_out(&user, own.chain(children).collect(), replies)
+                    .await;
                 Err(error.into())
             }
         }
     }
 
-    /// Returns those of a user's sessions that are known to have ended since they were listed.
-    async fn ended_among(&self, user: &Subject, listed: &[(SessionId, Record)]) -> Vec<SessionId> {
+    /// Reports those of `listed` that a failed sign-out is known to have ended. It may have failed
+    /// only at the user's links, and then a second run finds nothing to report.
+    async fn report_partial_sign_out(
+        &self,
+        user: &Subject,
+        listed: Ended,
+        replies: &Sender<Reply>,
+    ) {
         let Ok(left) = self.sessions.store().sessions_of(user).await else {
-            return Vec::new();
+            return;
         };
 
-        let left: BTreeSet<_> = left.into_iter().map(|(id, _)| id).collect();
-        let ids = listed.iter().map(|(id, _)| *id);
-        ids.filter(|id| !left.contains(id)).collect()
+        let if_ended = |(id, owner)| async move {
+            let record = self.sessions.record_of(id).await;
+            matches!(record, Ok(None)).then_some((id, owner))
+        };
+        let checked = stream::iter(listed).map(if_ended).buffered(CONCURRENCY);
+        let ended: Ended = checked.filter_map(ready).collect().await;
+        if !ended.is_empty() {
+            self.report(EndedSessions::These(ended), replies).await;
+        }
+
+        if left.is_empty() {
+            let _ = replies.send(Reply::Warning(LINKS_LEFT.to_owned())).await;
+        }
     }
 
     /// Prevents the adoption of sessions from the application's legacy session system, for one user

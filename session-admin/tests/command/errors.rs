@@ -11,6 +11,7 @@ use session_core::{ErrorKind, Sessions, StoreError, Subject};
 use store_memory::MemoryStore;
 use test_intercept::{Intercept, Interceptor};
 
+use crate::application::web_view;
 use crate::support::{fill, id_of, run, sign_in};
 
 #[test]
@@ -174,15 +175,19 @@ async fn a_sign_out_that_leaves_links_fails_and_still_records_who_ended_the_sess
         .background_writes(false)
         .cleanup_interval(None)
         .build();
-    let id = id_of(&sign_in(&sessions, "alice").await).await;
+    let phone = sign_in(&sessions, "alice").await;
+    let ids = [id_of(&phone).await, id_of(&web_view(&phone).await).await];
 
     let request = r#"{"end": {"whose": {"user": "alice"}, "by": {"name": "carol"}}}"#;
     let replies = session_admin::carry_out(sessions.clone(), true, request).await;
-    assert_ne!(replies.unwrap().last().unwrap(), r#""done""#);
+    let replies = replies.unwrap();
+    assert_ne!(replies.last().unwrap(), r#""done""#);
+    assert!(replies.concat().contains("one-time links"), "{replies:?}");
     assert!(sessions.devices_of("alice").await.unwrap().is_empty());
 
     let notices = store.sessions_of(&Subject::new(NOTICES).unwrap()).await;
     let [(_, notice)] = <[_; 1]>::try_from(notices.unwrap()).unwrap();
     let notice = notice.get("session:notice").unwrap();
-    assert!(notice.contains("carol") && notice.contains(&id), "{notice}");
+    assert!(notice.contains("carol"), "{notice}");
+    assert!(ids.iter().all(|id| notice.contains(id)), "{notice}");
 }
