@@ -43,6 +43,11 @@ pub(crate) fn number() -> u64 {
     })
 }
 
+/// Returns 32 bits of a [`number`].
+pub(crate) fn short_number() -> u32 {
+    (number() >> 32) as u32
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;

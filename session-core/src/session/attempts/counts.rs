@@ -129,8 +129,14 @@ impl Counts<'_> {
         };
 
         let mut best = self.probe(name, usage, quota, 0).await?;
+        let probes = parts_of(quota).min(MAX_PROBES);
+        // Most attempts end here, and each look at a bucket decodes it.
+        if probes == 1 || best.room() == Room::Free {
+            return Ok(best);
+        }
+
         let mut left = left_to_pair(&best);
-        for step in 1..parts_of(quota).min(MAX_PROBES) {
+        for step in 1..probes {
             if best.room() == Room::Free || left.per_pair == 0 {
                 break;
             }

@@ -211,7 +211,7 @@ impl History {
 impl Usage {
     /// The usage of a new attempt. It gets its time when it enters a bucket.
     pub(crate) fn new(count: u32, pair: u32, spelling: u32) -> Self {
-        let id = NonZeroU32::new(u32::from_be_bytes(random::bytes()));
+        let id = NonZeroU32::new(random::short_number());
         Self {
             count,
             pair,
