@@ -20,8 +20,8 @@ use crate::request::{Author, Target};
 
 const NO_SESSION: &str = "no matching sessions to end";
 
-const LINKS_LEFT: &str = "the user has no sessions left, but their one-time links or legacy \
-    sessions may still work: repeat the command until it finds no matching sessions";
+const INCOMPLETE: &str = "the sign-out is incomplete, and the user's one-time links or legacy \
+    sessions may still work: repeat the command until it succeeds, or finds no matching sessions";
 
 /// Sessions with their users, who can no longer be looked up once the sessions have ended.
 type Ended = Vec<(SessionId, Option<Subject>)>;
@@ -186,7 +186,7 @@ impl Admin {
         }
 
         if left.is_empty() {
-            let _ = replies.send(Reply::Warning(LINKS_LEFT.to_owned())).await;
+            let _ = replies.send(Reply::Warning(INCOMPLETE.to_owned())).await;
         }
     }
 
