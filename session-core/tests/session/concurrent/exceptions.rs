@@ -37,11 +37,6 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
         },
     },
     Exception {
-        name: "`remove` sees the entry as it was before an `update` or a `take` in progress",
-        is_slow: false,
-        applies: |pair, _| pair.has(TURN_TAKERS, &["remove"]),
-    },
-    Exception {
         name: "a parked `update` or `take` keeps its turn, so the next one fails after 30 s",
         is_slow: true,
         applies: |pair, overlap| overlap == Overlap::Parked && pair.has(TURN_TAKERS, TURN_TAKERS),
