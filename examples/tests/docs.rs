@@ -159,7 +159,7 @@ fn the_page_on_tenants_shows_the_code_that_is_tested() {
     let files = [
         include_str!("../tenants.rs"),
         include_str!("tenancy.rs"),
-        include_str!("user_loads.rs"),
+        include_str!("user_loads/tenants.rs"),
     ];
     let tested = unindented(&files.concat());
 

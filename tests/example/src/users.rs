@@ -69,6 +69,12 @@ impl Db {
         pool.acquire_owned().await.ok()
     }
 
+    /// Returns the number of callers who hold a connection, or wait for one.
+    #[must_use]
+    pub fn demand(&self) -> usize {
+        Arc::strong_count(&self.0.lock().pool) - 1
+    }
+
     /// Changes a row, and returns it.
     pub fn change(&self, name: &str, change: impl FnOnce(&mut User)) -> User {
         let mut table = self.0.lock();

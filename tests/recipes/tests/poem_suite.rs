@@ -15,6 +15,7 @@ include!("../adapters/poem/middleware.rs");
 const UNSUPPORTED: &[&str] = &[
     "of_a_request_whose_client_went_away_nothing_is_committed",
     "a_factor_whose_client_has_gone_away_signs_nobody_out",
+    "four_clicks_during_a_stall_book_once",
     "a_body_that_fails_changes_nothing_that_was_committed",
 ];
 

@@ -24,6 +24,7 @@ const UNSUPPORTED: &[&str] = &[
     // Rocket never cancels a handler.
     "of_a_request_whose_client_went_away_nothing_is_committed",
     "a_factor_whose_client_has_gone_away_signs_nobody_out",
+    "four_clicks_during_a_stall_book_once",
     // Rocket comes with neither CORS nor compression.
     "a_rejection_passes_inner_and_outer_neighbours",
     "our_own_refusals_pass_outer_neighbours",

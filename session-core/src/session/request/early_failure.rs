@@ -2,7 +2,8 @@
 //!
 //! | the call | gets it for | because |
 //! |---|---|---|
-//! | the first use | 30 s | the handler may by now hold the connection that its user's load would take |
+//! | the first use, by a signed-in user | as long as it runs | the handler may by now hold the connection that its user's load would take |
+//! | the first use, before the session is loaded | 30 s | a visitor's long upload can outlast it |
 //! | one that needs no user, such as a sign-out | 100 ms | it must not wait twice, but the store may be back |
 
 use std::time::Duration;
@@ -28,9 +29,10 @@ impl EarlyFailure {
         Self { error, at }
     }
 
-    /// Returns the error, unless it is long past, as for an upload.
-    pub(super) fn for_first_use(&self) -> Option<SessionError> {
-        (wait::now() - self.at < MAX_AGE_AT_FIRST_USE).then(|| self.error.clone())
+    /// Returns the error, unless it is long past and the first use may need no user.
+    pub(super) fn for_first_use(&self, needs_user: bool) -> Option<SessionError> {
+        let is_recent = wait::now() - self.at < MAX_AGE_AT_FIRST_USE;
+        (needs_user || is_recent).then(|| self.error.clone())
     }
 
     /// Returns the error if the store has only just failed.

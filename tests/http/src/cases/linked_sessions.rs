@@ -1,5 +1,8 @@
 //! Impersonation, web views that a phone opens, and back-channel logout by an identity provider.
 
+use std::time::Duration;
+
+use futures_util::future::join_all;
 use http::StatusCode;
 use session_core::{ProviderSession, SignIn};
 use test_intercept::{Fault, Verb};
@@ -13,6 +16,7 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         impersonation_works_except_on_in_person_routes,
         a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it,
+        a_web_view_opens_while_its_phone_writes,
         an_identity_provider_signs_out,
     ]
 }
@@ -88,6 +92,35 @@ async fn a_link_signs_a_web_view_in_once_and_nothing_that_only_fetches_it(given:
         .play(with(post("/"), &phone), crate::world::sign_out)
         .await;
     assert_eq!(world.visit("/me", &view).await.status(), 401);
+}
+
+async fn a_web_view_opens_while_its_phone_writes(given: Given) {
+    let world = given.world().await;
+    let phone = world.signed_in("alice").await;
+    world.store.set_round_trip(Duration::from_millis(4));
+
+    for delay in 0..10 {
+        let code = world.play(with(post("/"), &phone), async |session| {
+            session.web_view_code().await
+        });
+        let code = text(code.await).await;
+
+        let writes = join_all([(); 6].map(|()| {
+            world.play(with(post("/"), &phone), async |session| {
+                session.update("n", |n| n.unwrap_or(0) + 1).await?;
+                Ok(StatusCode::OK)
+            })
+        }));
+        let opening = world.play(post("/"), async move |session| {
+            tokio::time::sleep(Duration::from_millis(2 * delay)).await;
+            session.open_web_view(&code).await?;
+            Ok(StatusCode::OK)
+        });
+
+        let (_, opened) = tokio::join!(writes, opening);
+        assert_eq!(opened.status(), 200);
+    }
+    assert_eq!(world.n(&phone).await, Some(60));
 }
 
 async fn an_identity_provider_signs_out(given: Given) {

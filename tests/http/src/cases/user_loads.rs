@@ -1,9 +1,11 @@
 //! `Users::load` shares a pool of connections with the handlers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::StatusCode;
+use parking_lot::Mutex;
 use test_example::Db;
 use tokio::time::sleep;
 
@@ -20,6 +22,8 @@ pub(super) fn cases() -> Vec<Case> {
         a_site_recovers_from_a_stall_of_its_pool,
         a_sign_out_works_while_the_pool_hangs,
         a_stream_recovers_from_a_failed_load,
+        four_clicks_during_a_stall_book_once,
+        a_tab_that_is_closed_during_a_stall_still_signs_out,
     ]
 }
 
@@ -94,4 +98,60 @@ async fn a_stream_recovers_from_a_failed_load(given: Given) {
         })
     });
     assert_eq!(text(response.await).await, "alice");
+}
+
+/// Drops a request, and with it its connection, once it is waiting for the pool.
+async fn abandon(db: &Db, request: impl Future) {
+    tokio::select! {
+        _ = request => unreachable!("the pool is stalled"),
+        () = demand_reaches(db, Db::CONNECTIONS + 1) => {}
+    }
+    demand_reaches(db, Db::CONNECTIONS).await;
+}
+
+async fn demand_reaches(db: &Db, demand: usize) {
+    while db.demand() != demand {
+        sleep(SECOND / 100).await;
+    }
+}
+
+async fn four_clicks_during_a_stall_book_once(given: Given) {
+    let world = given.with_users().world().await;
+    let alice = world.signed_in("alice").await;
+    let bookings = Arc::new(Mutex::new(Vec::new()));
+    let click = || {
+        let db = world.db.clone();
+        let bookings = Arc::clone(&bookings);
+        world.play(with(post("/"), &alice), async move |session| {
+            let user = session.subject().await.ok().flatten();
+            let _connection = db.connection().await;
+            bookings.lock().push(user);
+            StatusCode::OK
+        })
+    };
+
+    let connections = join_all([(); Db::CONNECTIONS].map(|()| world.db.connection())).await;
+    for _ in 0..3 {
+        abandon(&world.db, click()).await;
+    }
+    drop(connections);
+
+    assert_eq!(click().await.status(), 200);
+    assert_eq!(*bookings.lock(), [Some("alice".to_owned())]);
+}
+
+async fn a_tab_that_is_closed_during_a_stall_still_signs_out(given: Given) {
+    let world = given.with_users().world().await;
+    let browsers = [
+        (get("/"), world.signed_in("alice").await),
+        (post("/"), world.signed_in("bob").await),
+    ];
+
+    let _connections = join_all([(); Db::CONNECTIONS].map(|()| world.db.connection())).await;
+    for (request, cookie) in browsers {
+        abandon(&world.db, world.play(with(request, &cookie), sign_out)).await;
+        while world.id(&cookie).await.is_some() {
+            sleep(SECOND / 100).await;
+        }
+    }
 }

@@ -1,21 +1,22 @@
 //! `Users::load` beside an application's own pool and task-locals, on axum and on actix-web.
 
 use std::error::Error as _;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::HttpMessage as _;
 use actix_web::dev::Service as _;
 use axum::body::{Body, to_bytes};
-use futures_util::future::{LocalBoxFuture, join_all};
-use serde_json::Value;
-use session_core::{BoxError, LinkPurpose, SessionHandle, Sessions, Subject, Users};
+use futures_util::future::LocalBoxFuture;
+use session_core::{LinkPurpose, SessionHandle, Sessions, Users};
 use session_token::{Secret, Tokens};
 use session_tower::{Rejection, Site};
 use sqlx::SqlitePool;
-use sqlx::sqlite::SqlitePoolOptions;
 use store_memory::MemoryStore;
+use test_example::Db;
+use test_intercept::{Intercept, Script};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tower::ServiceExt as _;
 
 use crate::KEY;
@@ -53,62 +54,17 @@ macro_rules! users {
     };
 }
 
-struct Pooled(SqlitePool);
-
-users!(
-    Pooled,
-    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
-        let query = sqlx::query_scalar("SELECT ?").bind(id.as_str());
-        Ok(query.fetch_optional(&self.0).await?.map(User))
-    }
-);
-
-/// A table with row-level security: a query sees only the users of the task's tenant.
-async fn find(id: &Subject) -> Result<Option<User>, BoxError> {
-    sleep(Duration::from_millis(5)).await;
-
-    let is_visible = TENANT.try_with(|tenant| id.as_str().starts_with(&format!("{tenant}/")));
-    Ok((is_visible == Ok(true)).then(|| User(id.as_str().to_owned())))
-}
-
-struct CarriesTenant;
-
-users!(
-    CarriesTenant,
-    fn load(&self, id: &Subject) -> impl Future<Output = Result<Option<User>, BoxError>> + Send {
-        let tenant = TENANT.try_with(Clone::clone);
-        // Without a tenant, this fails. `None` would sign the user out.
-        async move { TENANT.scope(tenant?, find(id)).await }
-    }
-);
-
-struct LosesTenant;
-
-users!(
-    LosesTenant,
-    async fn load(&self, id: &Subject) -> Result<Option<User>, BoxError> {
-        find(id).await
-    }
-);
-
-struct ReadsEntry;
-
-users!(
-    ReadsEntry,
-    fn load(&self, id: &Subject) -> impl Future<Output = Result<Option<User>, BoxError>> + Send {
-        let session = SESSION.try_with(Clone::clone);
-        async move {
-            let _tenant: Option<String> = session?.get("tenant").await?;
-            Ok(Some(User(id.as_str().to_owned())))
-        }
-    }
-);
+// Below the macro, which they use.
+mod pools;
+mod tenants;
 
 /// The state of the handlers, which are the same in both frameworks.
 #[derive(Clone)]
 struct State {
     tokens: Tokens,
     pool: Option<SqlitePool>,
+    /// A pool for simulated time, without a timeout.
+    db: Db,
     /// Takes the user whom a socket sees after each minute.
     seen: mpsc::Sender<Option<String>>,
 }
@@ -125,6 +81,18 @@ impl State {
                 return Ok(signed_in.unwrap_err().source().unwrap().to_string());
             }
             "order" => self.in_transaction(session.insert("n", &1)).await?,
+            "sign-out" => session.sign_out().await?,
+            "book" => self.book(&alice.0).await,
+            "book-carelessly" => {
+                let user = session.user::<User>().await.ok().flatten();
+                self.book(&user.map_or("a guest".to_owned(), |user| user.0))
+                    .await;
+            }
+            "write" => {
+                let _connection = self.db.connection().await;
+                sleep(Duration::from_millis(20)).await;
+                session.insert("n", &1).await?;
+            }
             "spawned" => {
                 let subject = tokio::spawn(async move { session.subject().await });
                 return Ok(subject.await.unwrap()?.unwrap_or_default());
@@ -143,9 +111,14 @@ impl State {
                 let grant = self.tokens.issue(&phone).await?;
                 return Ok(serde_json::to_string(&grant).unwrap());
             }
-            _ => unreachable!("{page}"),
+            token => return Ok(session.spend_link(RESET, token).await?.0),
         }
         Ok(String::new())
+    }
+
+    async fn book(&self, user: &str) {
+        let insert = sqlx::query("INSERT INTO bookings VALUES (?)").bind(user);
+        insert.execute(self.pool.as_ref().unwrap()).await.unwrap();
     }
 
     async fn in_transaction<T>(&self, work: impl Future<Output = T>) -> T {
@@ -214,6 +187,12 @@ fn axum(state: State) -> Serve {
         .route("/refresh", post(tokens::refresh))
         .layer(from_fn(tenant))
         .layer(layer.clone())
+        .route(
+            "/bare/refresh",
+            post(tokens::refresh)
+                .route_layer(from_fn(tenant))
+                .route_layer(axum::Extension(state.tokens.clone())),
+        )
         .route("/bridged", post(bridged).route_layer(Bridge::new(layer)))
         .layer(axum::Extension(state));
 
@@ -236,6 +215,10 @@ async fn actix(state: State) -> Serve {
     use actix_web::web::{Path, ReqData, post, resource, scope};
     use session_actix::{Session, SessionMiddleware, SessionRejection, bridge::Bridge, tokens};
 
+    fn tenant(request: &actix_web::dev::ServiceRequest) -> String {
+        text(request.headers().get("tenant").unwrap().as_bytes())
+    }
+
     let sessions = state.tokens.sessions().clone();
     let layer = SessionMiddleware::for_site(sessions, &Site::new(SITE).unwrap());
     let layer = layer.with_tokens(state.tokens.clone());
@@ -253,12 +236,15 @@ async fn actix(state: State) -> Serve {
     let own = scope("")
         .route("/refresh", post().to(tokens::refresh))
         .route("/{page}", post().to(page))
-        .wrap_fn(|request, next| {
-            let tenant = text(request.headers().get("tenant").unwrap().as_bytes());
-            TENANT.scope(tenant, next.call(request))
-        })
+        .wrap_fn(|request, next| TENANT.scope(tenant(&request), next.call(request)))
         .wrap(layer);
-    let app = actix_web::App::new().service(resource("/bridged").to(bridged).wrap(bridge));
+    let bare = resource("/bare/refresh")
+        .app_data(state.tokens.clone())
+        .to(tokens::refresh)
+        .wrap_fn(|request, next| TENANT.scope(tenant(&request), next.call(request)));
+    let app = actix_web::App::new()
+        .service(resource("/bridged").to(bridged).wrap(bridge))
+        .service(bare);
     let service = init_service(app.service(own)).await;
 
     Box::new(move |request| {
@@ -290,18 +276,31 @@ fn text(bytes: &[u8]) -> String {
 struct App {
     serve: Serve,
     sessions: Sessions,
+    store: Intercept<Arc<MemoryStore>, Script>,
+    db: Db,
     seen: mpsc::Receiver<Option<String>>,
     cookie: String,
 }
 
 impl App {
     async fn start(framework: Framework, users: impl Users, pool: Option<SqlitePool>) -> Self {
-        let sessions = Sessions::builder(MemoryStore::new()).users(users).build();
+        Self::with_db(framework, users, pool, Db::default()).await
+    }
+
+    async fn with_db(
+        framework: Framework,
+        users: impl Users,
+        pool: Option<SqlitePool>,
+        db: Db,
+    ) -> Self {
+        let store = Intercept::new(Arc::new(MemoryStore::new()), Script::default());
+        let sessions = Sessions::builder(store.clone()).users(users).build();
         let tokens = Tokens::builder(sessions.clone(), SITE, Secret::parse(KEY).unwrap());
         let (sender, seen) = mpsc::channel(1);
         let state = State {
             tokens: tokens.build().unwrap(),
             pool,
+            db: db.clone(),
             seen: sender,
         };
 
@@ -312,6 +311,8 @@ impl App {
         Self {
             serve,
             sessions,
+            store,
+            db,
             seen,
             cookie: String::new(),
         }
@@ -334,73 +335,5 @@ impl App {
         let pairs: Vec<_> = cookies.filter_map(|text| text.split(';').next()).collect();
         self.cookie = pairs.join("; ");
         reply
-    }
-}
-
-#[tokio::test]
-async fn handlers_that_fill_the_pool_with_transactions_are_served() {
-    for framework in FRAMEWORKS {
-        let pool = SqlitePoolOptions::new().max_connections(10);
-        let pool = pool.connect("sqlite::memory:").await.unwrap();
-        let mut app = App::start(framework, Pooled(pool.clone()), Some(pool)).await;
-        assert_eq!(app.sign_in().await.status, 200);
-
-        for path in ["/order", "/bridged"] {
-            let replies = join_all([(); 50].map(|()| app.post("acme", path, ""))).await;
-            let statuses: Vec<_> = replies.iter().map(|reply| reply.status).collect();
-            assert_eq!(statuses, [200; 50], "{framework:?} {path}");
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_plain_fn_carries_the_tenant_into_every_load() {
-    for framework in FRAMEWORKS {
-        let mut app = App::start(framework, CarriesTenant, None).await;
-        assert_eq!(app.sign_in().await.status, 200);
-        for path in ["/spawned", "/link"] {
-            assert_eq!(app.post("acme", path, "").await.body, "acme/alice");
-        }
-
-        app.post("acme", "/socket", "").await;
-        for _minute in 0..3 {
-            assert_eq!(app.seen.recv().await.unwrap().unwrap(), "acme/alice");
-        }
-
-        let mut grant = app.post("acme", "/grant", "").await;
-        for (tenant, status) in [("acme", 200), ("beta", 400)] {
-            let tokens: Value = serde_json::from_str(&grant.body).unwrap();
-            let token = tokens["refresh_token"].as_str().unwrap();
-            let form = format!("grant_type=refresh_token&refresh_token={token}");
-            grant = app.post(tenant, "/refresh", &form).await;
-            assert_eq!(grant.status, status, "{framework:?} {tenant}");
-        }
-
-        // Her cookie opens no other tenant.
-        assert_eq!(app.post("beta", "/spawned", "").await.body, "");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_async_fn_that_needs_the_tenant_fails_at_the_first_sign_in() {
-    for framework in FRAMEWORKS {
-        let mut app = App::start(framework, LosesTenant, None).await;
-
-        assert_eq!(app.sign_in().await.status, 401);
-        assert_eq!(
-            app.sessions.devices_of("acme/alice").await.unwrap().len(),
-            0
-        );
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_load_that_reads_an_entry_fails_at_once_with_the_cause() {
-    for framework in FRAMEWORKS {
-        let app = App::start(framework, ReadsEntry, None).await;
-
-        let reply = timeout(Duration::from_millis(1), app.post("acme", "/error", "")).await;
-        let cause = reply.unwrap().body;
-        assert!(cause.contains("`Users::load` used a session"), "{cause}");
     }
 }
