@@ -141,6 +141,9 @@ impl Generator {
 
         let first = self.devices[self.rng.usize(..self.devices.len())];
         let tabs = self.tabs(first, 0);
+        if tabs[0].action == Action::Book && !has_outage {
+            self.steps.push(Step::Stall);
+        }
         self.add(tabs);
 
         let second = self.pick(&Device::ALL);
@@ -215,6 +218,7 @@ impl Generator {
 
         let mut actions = Action::ALL.to_vec();
         actions.extend([Action::Refresh, Action::SignInAgain, Action::SwitchTeam].repeat(3));
+        actions.extend([Action::Query, Action::Book]);
         actions.retain(|action| action.suits(device));
         actions.retain(|action| has_signed_in || action.is_open_to_visitors());
         actions.retain(|action| has_users || !action.needs_users());

@@ -11,7 +11,7 @@ use session_token::{TokenResponse, Tokens};
 use tokio::time::sleep;
 
 use super::{Action, Device};
-use crate::moves::{Edit, Factor};
+use crate::moves::{Edit, Factor, User};
 use crate::world::{Database, Row, SimulatedClock};
 
 pub(super) const HASHING: Duration = Duration::from_millis(200);
@@ -58,6 +58,22 @@ pub(super) struct Log {
     pub(super) pool_delay: Duration,
     /// Set if `Users::load` was called while the handler held a connection.
     pub(super) has_needed_two_connections: bool,
+    /// The user for whom the handler has answered a query, or made a booking.
+    pub(super) served: Option<Served>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Served {
+    Visitor,
+    User(User),
+}
+
+impl Served {
+    fn of(subject: Option<&str>) -> Self {
+        let is_named = |user: &User| Some(user.name()) == subject;
+        let user = User::ALL.into_iter().find(is_named);
+        user.map_or(Self::Visitor, Self::User)
+    }
 }
 
 /// The body of a response.
@@ -119,6 +135,11 @@ impl Context {
                 self.signed_in(&session).await?;
                 body.entries = session.names().await?;
             }
+            Page::Of(Action::Query) => {
+                session.allow_retry();
+                let subject = session.subject().await?;
+                self.log.lock().served = Some(Served::of(subject.as_deref()));
+            }
             Page::Of(Action::ViewCart) => body.entries = session.names().await?,
             Page::Of(action @ (Action::SignIn | Action::Renew | Action::SignOutOthers))
                 if self.device.has_tokens() =>
@@ -143,6 +164,7 @@ impl Context {
                 session.insert(self.entry.as_str(), &true).await
             }
             Action::FillCart => session.insert(self.entry.as_str(), &true).await,
+            Action::Book => self.book(session).await,
             Action::ListDevices => session.devices().await.map(drop),
             Action::SignIn | Action::SignOutAndIn => {
                 let row = self.verify_password().await;
@@ -189,10 +211,22 @@ impl Context {
                 sleep(MAILING).await;
                 self.sign_in(session, row).await
             }
-            Action::Read | Action::ViewCart | Action::Poll | Action::Refresh => {
+            Action::Read | Action::ViewCart | Action::Poll | Action::Query | Action::Refresh => {
                 unreachable!("{action:?} is no form")
             }
         }
+    }
+
+    /// It is careless: if `Users` fails, it books for a visitor.
+    async fn book(&self, session: &SessionHandle) -> Result<(), SessionError> {
+        let subject = match session.subject().await {
+            Err(SessionError::Users(_)) => None,
+            subject => Some(subject?.ok_or(SessionError::NotSignedIn)?),
+        };
+
+        let insert = async { self.log.lock().served = Some(Served::of(subject.as_deref())) };
+        self.database.transaction(insert).await;
+        Ok(())
     }
 
     async fn new_tokens(

@@ -11,6 +11,7 @@
 //! | `trace` | what they have seen |
 //! | `crowd` | a school that signs in from one address |
 //! | `play` | the course of a story, and its judgement |
+//! | `effects` | whose data a request may show or change, outside the session too |
 //! | `excuses` | the only reasons for which a device may be signed out |
 //! | `races` | those of them that two tabs cause |
 //! | `refusals` | the only reasons for which a request may get an error |
@@ -18,6 +19,7 @@
 
 mod client;
 mod crowd;
+mod effects;
 mod excuses;
 mod generate;
 mod handlers;
@@ -46,6 +48,8 @@ pub(crate) enum Step {
     SlowStore(u8),
     /// The scene's pages wait so many seconds for their connection, after their extractors.
     SlowPool(u64),
+    /// Other work holds all connections of the pool for the scene's first four seconds.
+    Stall,
     /// All servers take this step of a procedure, before the scene's visits.
     Deploy(Procedure, usize),
     /// The scene and its outage end, and so many seconds pass.
@@ -148,6 +152,11 @@ enum Action {
     ViewCart,
     /// A page reads the session again and again for two seconds, and leaves it idle.
     Poll,
+    /// A phone reads its cart on a route that also serves visitors: Alice's by `POST`, and Bob's by
+    /// `GET`.
+    Query,
+    /// It adds a row to the application's database. During a stall, the user clicks each second.
+    Book,
     ListDevices,
     SignIn,
     /// The handler first looks at who is signed in.
@@ -166,12 +175,14 @@ enum Action {
 }
 
 impl Action {
-    const ALL: [Self; 18] = [
+    const ALL: [Self; 20] = [
         Self::Read,
         Self::Write,
         Self::FillCart,
         Self::ViewCart,
         Self::Poll,
+        Self::Query,
+        Self::Book,
         Self::ListDevices,
         Self::SignIn,
         Self::SignInAgain,
@@ -190,7 +201,7 @@ impl Action {
     const fn reads(self) -> bool {
         matches!(
             self,
-            Self::Read | Self::ViewCart | Self::Poll | Self::ListDevices
+            Self::Read | Self::ViewCart | Self::Poll | Self::Query | Self::ListDevices
         )
     }
 
@@ -263,8 +274,8 @@ impl Action {
     const fn suits(self, device: Device) -> bool {
         match self {
             Self::Read | Self::Write | Self::Poll | Self::ListDevices => true,
-            Self::SignIn | Self::Renew | Self::SignOutOthers => true,
-            Self::Refresh => device.has_tokens(),
+            Self::Book | Self::SignIn | Self::Renew | Self::SignOutOthers => true,
+            Self::Query | Self::Refresh => device.has_tokens(),
             _ => !device.has_tokens(),
         }
     }
@@ -320,7 +331,7 @@ impl Playable for Step {
             Self::Crowd(crowd) => crowd.simpler().into_iter().map(Self::Crowd).collect(),
             Self::Pause(_) => vec![Self::Pause(0)],
             Self::SlowPool(_) => vec![Self::SlowPool(2)],
-            Self::SlowStore(_) | Self::Deploy(..) => Vec::new(),
+            Self::SlowStore(_) | Self::Stall | Self::Deploy(..) => Vec::new(),
         }
     }
 }

@@ -21,6 +21,9 @@ use crate::setup::{Feature, Keys, MINUTE, SECOND, Settings, Setup};
 use crate::story::{Report, Story};
 use crate::world::{Backend, HANG, Outage, STARTS_BEFORE_STORES, Server, World, in_simulated_time};
 
+/// Shorter than the timeout of `Users::load`, so that no request has to fail.
+const STALL: Duration = Duration::from_secs(4);
+
 /// Plays a story. The excuse that is `withheld` does not count in it.
 pub(super) fn play(story: &Story<Step>, backend: &Backend, withheld: Option<Excuse>) -> Report {
     in_simulated_time(async {
@@ -50,6 +53,8 @@ pub(super) struct Site<'a> {
     outage: Option<Outage>,
     /// The time for which the pages of the current scene wait for their connection.
     pub(super) pool_delay: Duration,
+    /// The end of the last stall of the pool.
+    pub(super) stalls_until: Duration,
     withheld: Option<Excuse>,
     /// The names of the excuses that were used.
     excuses: RefCell<BTreeSet<String>>,
@@ -69,6 +74,7 @@ impl<'a> Site<'a> {
             played: Vec::new(),
             outage: None,
             pool_delay: Duration::ZERO,
+            stalls_until: Duration::ZERO,
             withheld,
             excuses: RefCell::default(),
         }
@@ -114,6 +120,11 @@ impl<'a> Site<'a> {
                     self.lines.get_mut().push(line);
                     self.pool_delay = Duration::from_secs(seconds);
                 }
+                Step::Stall => {
+                    self.lines.get_mut().push("The pool stalls".to_owned());
+                    self.stalls_until = self.now() + STALL;
+                    self.world.database.stall(STALL).await;
+                }
                 Step::Deploy(procedure, stage) => {
                     let stages = procedure.steps(self.world.setup.first_settings());
                     self.start(stages[stage]).await?;
@@ -136,6 +147,11 @@ impl<'a> Site<'a> {
             sleep(HANG).await;
         }
 
+        // A user who was refused at once has not waited for the stall to end.
+        if self.now() < self.stalls_until {
+            sleep(self.stalls_until - self.now()).await;
+        }
+
         self.world.network.heal();
         self.pool_delay = Duration::ZERO;
         advance(pause).await;
@@ -151,6 +167,7 @@ impl<'a> Site<'a> {
         self.traces.extend(traces);
         for trace in &self.traces[first..] {
             self.check_responses(trace)?;
+            self.history_of(trace.visit.device).check_effects(trace)?;
         }
 
         for visit in visits {

@@ -1,6 +1,9 @@
 //! What a device has done and seen.
 
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::handlers::{Log, Page};
 use super::{Action, Visit};
@@ -13,6 +16,9 @@ pub(super) struct Trace {
     pub(super) ended: Duration,
     pub(super) outcome: Outcome,
     pub(super) exchanges: Vec<Exchange>,
+    /// The logs of the requests that the user gave up during a stall. A handler may still add to
+    /// them.
+    pub(super) abandoned: Vec<Arc<Mutex<Log>>>,
     /// The outage in which it began, if any.
     pub(super) outage: Option<Outage>,
     /// Set if its calls to the store took time, so that others may have come in between.
@@ -61,6 +67,7 @@ pub(super) struct Exchange {
     pub(super) page: Page,
     /// The session cookie that the request had.
     pub(super) cookie: Option<String>,
+    pub(super) has_token: bool,
     /// Set if it had an access token whose `expires_in` was over.
     pub(super) has_expired_token: bool,
     pub(super) sent: Duration,

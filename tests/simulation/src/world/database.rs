@@ -2,7 +2,9 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use session_core::{BoxError, Subject, Users};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -68,6 +70,15 @@ impl Database {
 
         let watched = async { (work.await, HAS_LOADED_USER.with(Cell::get)) };
         HAS_LOADED_USER.scope(Cell::new(false), watched).await
+    }
+
+    /// Takes all connections, and returns them after `duration`.
+    pub(crate) async fn stall(&self, duration: Duration) {
+        let connections = join_all([(); CONNECTIONS].map(|()| self.connection())).await;
+        tokio::spawn(async move {
+            tokio::time::sleep(duration).await;
+            drop(connections);
+        });
     }
 
     async fn connection(&self) -> OwnedSemaphorePermit {
