@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use crate::setting;
+
 /// Reads 64 hexadecimal digits. Spaces, quotes and a byte-order mark around them, which files and
 /// settings add, are ignored.
 #[must_use]
 pub fn parse(text: &str) -> Option<[u8; 32]> {
-    let digits = trim(text);
+    let digits = setting::trim(text);
     if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return None;
     }
@@ -26,8 +28,4 @@ pub fn is_weak(key: &[u8; 32]) -> bool {
 
 pub(crate) fn distinct_bytes(key: &[u8; 32]) -> usize {
     BTreeSet::from_iter(key).len()
-}
-
-pub(crate) fn trim(text: &str) -> &str {
-    text.trim_matches(|c: char| c.is_whitespace() || "\u{feff}\"'".contains(c))
 }

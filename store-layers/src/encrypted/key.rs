@@ -6,6 +6,7 @@ use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use session_core::hex_key;
 use session_core::store::encryption::KEY_ID;
 use session_core::store::{SessionId, Subject};
 
@@ -50,26 +51,9 @@ impl EncryptionKey {
     ///
     /// If the text is anything else, or is too repetitive to be random.
     pub fn parse(text: &str) -> Result<Self, InvalidEncryptionKey> {
-        let text = text.trim_start_matches('\u{feff}').trim();
-        let unquoted = |quote| text.strip_prefix(quote)?.strip_suffix(quote);
-        let text = ['"', '\''].into_iter().find_map(unquoted).unwrap_or(text);
-
-        let digit = |digit: &u8| char::from(*digit).to_digit(16);
-        let digits: Option<Vec<u32>> = text.as_bytes().iter().map(digit).collect();
-        let digits = digits
-            .filter(|digits| digits.len() == 64)
+        let bytes = hex_key::parse(text)
+            .filter(|bytes| !hex_key::is_weak(bytes))
             .ok_or(InvalidEncryptionKey)?;
-
-        let pairs = digits.as_chunks::<2>().0.iter();
-        let bytes: Vec<u8> = pairs
-            .filter_map(|[high, low]| u8::try_from(high << 4 | low).ok())
-            .collect();
-
-        // One in 10^14 random keys has fewer than 16 different bytes.
-        let different: std::collections::BTreeSet<_> = bytes.iter().collect();
-        if different.len() < 16 {
-            return Err(InvalidEncryptionKey);
-        }
 
         // The two keys and the public id are derived separately, so none reveals another.
         let master = hmac::Key::new(hmac::HMAC_SHA256, &bytes);
