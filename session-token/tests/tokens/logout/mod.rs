@@ -125,6 +125,22 @@ async fn a_logout_token_ends_the_session_once() {
 }
 
 #[tokio::test]
+async fn a_logout_is_obeyed_if_the_set_repeats_a_key_or_its_name() {
+    let world = World::new();
+    world.signed_in().await;
+
+    let keys = [&Provider::default(), &world.key, &world.key].map(|provider| {
+        let set: Value = serde_json::from_str(&provider.keys("1")).unwrap();
+        set["keys"][0].clone()
+    });
+    let set = json!({ "keys": keys }).to_string();
+    world.provider.set_keys(&set).unwrap();
+
+    assert_eq!(world.post(&world.token(&world.claims())).await, 200);
+    assert_eq!(world.how_many().await, 0);
+}
+
+#[tokio::test]
 async fn a_token_can_be_sent_again_after_a_failure() {
     for verb in [Verb::Load, Verb::SessionsOf, Verb::Delete, Verb::SignIn] {
         let world = World::new();
