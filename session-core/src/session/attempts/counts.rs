@@ -9,7 +9,6 @@ use futures_util::future::{try_join, try_join_all};
 
 use super::limit::AttemptLimit;
 use crate::name::Subject;
-use crate::session::client::is_public;
 use crate::session::error::SessionError;
 use crate::session::sessions::Sessions;
 use crate::session::stored::attempts::bucket::Bucket;
@@ -103,7 +102,7 @@ impl Counts<'_> {
     }
 
     async fn of_client(self, names: Names) -> Result<Option<Count>, SessionError> {
-        if !self.sessions.client().address.is_some_and(is_public) {
+        if !self.sessions.client().has_public_address() {
             return Ok(None);
         }
 
