@@ -56,7 +56,7 @@ impl AnyStore {
     /// ```
     #[must_use]
     pub fn knows(url: &str) -> bool {
-        Target::parse(url).is_ok()
+        Target::by_scheme(url).is_ok()
     }
 
     /// Opens the store that `url` names, and creates its tables or its file if they do not exist. A

@@ -1,8 +1,9 @@
 //! The store that the environment names.
 
 use std::env;
+use std::ffi::OsString;
 
-use session_core::StoreError;
+use session_core::{StoreError, setting};
 
 use crate::target::refused;
 
@@ -25,10 +26,16 @@ const COMMON: [&str; 2] = ["DATABASE_URL", "REDIS_URL"];
 ///
 /// `Config` if there is none, or if there are two and nothing says which.
 pub fn from_env() -> Result<String, StoreError> {
-    choose(|name| env::var(name).ok().filter(|url| !url.trim().is_empty()))
+    choose(|name| env::var_os(name))
 }
 
-fn choose(variable: impl Fn(&str) -> Option<String>) -> Result<String, StoreError> {
+fn choose(read: impl Fn(&str) -> Option<OsString>) -> Result<String, StoreError> {
+    // A value that is not UTF-8 is still set: skipping it would choose another store.
+    let variable = |name| {
+        let url = read(name)?.to_string_lossy().into_owned();
+        (!setting::trim(&url).is_empty()).then_some(url)
+    };
+
     if let Some(url) = variable(OWN) {
         return Ok(url);
     }
@@ -50,7 +57,7 @@ mod tests {
 
     #[test]
     fn nothing_is_guessed_if_two_stores_are_named() {
-        let with = |set: &[&str]| choose(|name| set.contains(&name).then(|| name.to_owned()));
+        let with = |set: &[&str]| choose(|name| set.contains(&name).then(|| name.into()));
 
         assert_eq!(with(&["REDIS_URL"]).unwrap(), "REDIS_URL");
         assert_eq!(with(&["DATABASE_URL"]).unwrap(), "DATABASE_URL");
@@ -58,5 +65,23 @@ mod tests {
 
         assert!(with(&[]).is_err());
         assert!(with(&COMMON).is_err());
+    }
+
+    #[test]
+    fn empty_quotes_name_no_store() {
+        let url = choose(|name| Some(if name == "REDIS_URL" { name } else { "\"\"" }.into()));
+        assert_eq!(url.unwrap(), "REDIS_URL");
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn a_value_in_another_encoding_is_not_skipped() {
+        use std::os::unix::ffi::OsStringExt as _;
+
+        let url = choose(|name| match name {
+            OWN => Some(OsString::from_vec(b"redis://:p\xe4ss@db".into())),
+            _ => Some("postgres://db".into()),
+        });
+        assert!(url.unwrap().starts_with("redis:"));
     }
 }

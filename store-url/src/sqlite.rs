@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use percent_encoding::percent_decode_str;
 use session_core::StoreError;
 use session_core::store::server_url::local_path;
 use store_sqlite::SqliteStore;
@@ -53,14 +54,7 @@ fn file(url: &str) -> String {
 
     let path = path.strip_prefix("//").unwrap_or(path);
     let path = path.split_once('?').map_or(path, |(path, _)| path);
-
-    // The decoder is meant for forms, so escape the characters that are special there.
-    let path = path
-        .replace('+', "%2B")
-        .replace('&', "%26")
-        .replace('=', "%3D");
-    let decoded = url::form_urlencoded::parse(path.as_bytes()).next();
-    decoded.map_or_else(String::new, |(path, _)| local_path(&path).to_owned())
+    local_path(&percent_decode_str(path).decode_utf8_lossy()).to_owned()
 }
 
 #[cfg(test)]

@@ -14,3 +14,4 @@ pub(crate) mod startup;
 pub(crate) mod statements;
 pub(crate) mod topology;
 mod url;
+mod variables;

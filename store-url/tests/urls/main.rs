@@ -10,9 +10,9 @@
 #![cfg(test)]
 
 mod options;
-mod pgsslrootcert;
 mod schemas;
 mod tls;
+mod variables;
 mod waits;
 
 use std::error::Error;
@@ -187,9 +187,10 @@ async fn the_url_of_another_store_is_refused() {
 
 #[tokio::test]
 async fn files_open_by_every_form_of_their_url() {
-    let forms: [fn(&str, &str) -> String; 4] = [
+    let forms: [fn(&str, &str) -> String; 5] = [
         |plain, _| format!("sqlite:{plain}"),
         |plain, _| format!("sqlite://{plain}"),
+        |plain, _| format!("sqlite+aiosqlite:///{plain}"),
         |_, encoded| format!("sqlite://{encoded}?mode=rwc"),
         |_, encoded| format!("\"file:{encoded}\"\n"),
     ];
@@ -205,6 +206,59 @@ async fn files_open_by_every_form_of_their_url() {
         assert!(file.exists(), "{url}");
         assert!(AnyStore::open_existing(&url).await.is_ok(), "{url}");
     }
+}
+
+#[tokio::test]
+async fn a_relative_path_of_sqlalchemy_is_refused_with_the_form_that_works() {
+    for (url, form) in [
+        (
+            "sqlite+aiosqlite:///./none/app.db",
+            "write sqlite:./none/app.db,",
+        ),
+        (
+            "sqlite+pysqlite:///none/app.db?uri=true",
+            "write sqlite:none/app.db,",
+        ),
+        ("'sqlite:///./none/app.db'", "write sqlite:./none/app.db,"),
+        ("sqlite:///../none/app.db", "write sqlite:../none/app.db,"),
+        ("sqlite:///:memory:?mode=ro", "write sqlite::memory:,"),
+    ] {
+        assert!(AnyStore::knows(url), "{url}");
+        for error in [
+            AnyStore::open(url).await.unwrap_err(),
+            AnyStore::open_existing(url).await.unwrap_err(),
+            store_sqlite::SqliteStore::open(url).await.unwrap_err(),
+        ] {
+            assert_eq!(error.kind(), ErrorKind::Config, "{url}");
+            assert!(error_chain(&error).contains(form), "{url}: {error:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_stores_own_builder_reads_a_url_in_quotes() {
+    let quoted = |url: &str| format!("\"{url}\"\r\n");
+
+    let postgres = store_postgres::PostgresStore::builder(quoted(test_servers::postgres().url()));
+    postgres.migrate().await.unwrap();
+    let mysql = store_mysql::MySqlStore::builder(quoted(test_servers::mysql().url()));
+    mysql.migrate().await.unwrap();
+    let redis = quoted(test_servers::redis().url());
+    store_redis::RedisStore::connect(&redis).await.unwrap();
+
+    let folder = tempfile::tempdir().unwrap();
+    let url = |name| format!("sqlite:{}", folder.path().join(name).display());
+    store_sqlite::SqliteStore::open(quoted(&url("app.db")))
+        .await
+        .unwrap();
+    assert!(folder.path().join("app.db").exists());
+
+    // A file that has such a name already may hold sessions.
+    std::fs::write(folder.path().join("old.db\r"), "").unwrap();
+    store_sqlite::SqliteStore::open(url("old.db\r"))
+        .await
+        .unwrap();
+    assert!(!folder.path().join("old.db").exists());
 }
 
 #[tokio::test]
