@@ -50,9 +50,7 @@ const HOME_TIMEOUT: Duration = Duration::from_secs(1);
 /// instead, open the store first. Do so for a long migration, too: an attempt has only 65 s.
 ///
 /// Other layers can stand in front of this, or be built in `open`. Until the store is open, its
-/// [`StoreFacts`] are [provisional](StoreFacts::is_provisional). Only an `Encrypted` with
-/// `hide_users` belongs in `open`: in front of this, it does not use the store's sharding key, so
-/// session ids reveal their users.
+/// [`StoreFacts`] are [provisional](StoreFacts::is_provisional).
 #[doc(alias("lazy", "reconnect"))]
 pub struct Connecting<S>(Arc<Shared<S>>, Arc<Daemon>);
 
@@ -89,7 +87,6 @@ impl<S: SessionStore> Connecting<S> {
         let mut facts = StoreFacts::new(name);
         facts.clock = ClockSource::Process(Arc::clone(&clock) as _);
         facts.is_provisional = true;
-        facts.began_unkeyed = true;
 
         let error = StoreError::new(name, ErrorKind::Unavailable);
         let shared = Arc::new(Shared {

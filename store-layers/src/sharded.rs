@@ -9,10 +9,11 @@ use async_trait::async_trait;
 use futures_util::future::{join, join_all, try_join_all};
 use session_core::store::bulk::{Pages, Walk};
 use session_core::store::feed::Feed;
+use session_core::store::record::RESERVED_PREFIX;
 use session_core::store::{
     Abilities, Applied, ApplyOutcome, CatchUp, Change, CreateOutcome, Freshness, LoadOutcome,
     NewRecord, PurgeExpired, Record, RecordFilter, Remember, Scan, SessionId, SessionStore, Shard,
-    SignInLimit, SignInOutcome, StoreError, StoreFacts, Subject, Ticket, Watch,
+    Sharding, SignInLimit, SignInOutcome, StoreError, StoreFacts, Subject, Ticket, Watch,
 };
 
 use crate::combined::{self, CombinedFacts, probe_deadline};
@@ -80,8 +81,8 @@ struct Shared<S> {
 /// The further stores of one subject.
 struct Others<'a, S> {
     required: Vec<&'a S>,
-    /// Those that have its sessions only if a server writes unkeyed aliases without announcing it,
-    /// as earlier releases do, or if the announcement has lapsed. Their outage fails no call.
+    /// Those that have its sessions only under unkeyed aliases that were never announced, or
+    /// whose announcement has lapsed. Their outage fails no call.
     unannounced: Vec<&'a S>,
 }
 
@@ -144,10 +145,12 @@ impl<S: SessionStore> Sharded<S> {
         let sharding = &combined.facts.sharding;
         let own = self.index_of(sharding.shard_of(subject));
 
-        // If the stores are encrypted one by one, a server that started before them places hidden
-        // users without the sharding key, and one that started after them with it.
-        let other_sharding = sharding.with_unkeyed_users(!sharding.has_unkeyed_users());
-        let of_alias = self.index_of(other_sharding.shard_of(subject));
+        // If the stores are encrypted one by one, a hidden user may also have an unkeyed alias.
+        let of_alias = if subject.as_str().starts_with(RESERVED_PREFIX) {
+            own
+        } else {
+            self.index_of(Sharding::default().shard_of(subject))
+        };
         let announced = self.store_of(first).facts().has_unkeyed_aliases.as_ref();
 
         let mut others = Others {

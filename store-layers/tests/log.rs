@@ -34,14 +34,8 @@ fn hidden_users_whom_session_ids_reveal_are_reported() {
 }
 
 #[tokio::test]
-async fn hidden_users_of_a_store_that_opens_later_are_reported_with_the_right_remedy() {
-    for (sharding, remedy) in [
-        (
-            Sharding::default(),
-            "configure the store with `Sharding::keyed`",
-        ),
-        (Sharding::keyed(&[7; 32]), "`Connecting::start`"),
-    ] {
+async fn hidden_users_of_a_store_that_opens_later_are_reported_once_it_is_open() {
+    for (sharding, warnings) in [(Sharding::default(), 1), (Sharding::keyed(&[7; 32]), 0)] {
         let source = MemoryStore::builder().sharding(sharding).build();
         let late = Connecting::start("memory", move || std::future::ready(Ok(source.clone())));
         let builder = Encrypted::builder(late.clone(), EncryptionKey::parse(KEY).unwrap());
@@ -56,6 +50,6 @@ async fn hidden_users_of_a_store_that_opens_later_are_reported_with_the_right_re
             store.facts();
             store.facts();
         });
-        assert_eq!(log.matches(remedy).count(), 1, "{log}");
+        assert_eq!(log.matches("`hide_users`").count(), warnings, "{log}");
     }
 }

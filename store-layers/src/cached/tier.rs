@@ -37,8 +37,6 @@ impl<S: SessionStore> Tier<S> {
         let mut facts = of_source.clone();
         // Callers learn from this how stale a read may be.
         facts.copies = facts.copies.max(Some(copies.max_age));
-        // No release could start a cache before its source, so none needs unkeyed aliases here.
-        facts.began_unkeyed &= !facts.is_provisional;
 
         Self {
             clock: SteadyClock::new(facts.clock.local()),
@@ -58,7 +56,6 @@ impl<S: SessionStore> Tier<S> {
         self.facts.of_one(&self.source, |first, source| {
             let mut facts = source.clone();
             facts.copies = facts.copies.max(first.copies);
-            facts.began_unkeyed = first.began_unkeyed;
             facts
         })
     }

@@ -19,15 +19,8 @@ impl CombinedFacts {
     /// Combines the properties of a layer that is being built. Errors have `name`.
     pub(crate) fn new(name: &'static str, stores: &[&StoreFacts]) -> Result<Self, StoreError> {
         let config = |why: &str| StoreError::new(name, ErrorKind::Config).because(why);
-        let mut combined =
-            combine(stores).ok_or_else(|| config("at least one store is required"))?;
-
-        let began_unkeyed = |facts: &&StoreFacts| facts.began_unkeyed || !facts.sharding.is_keyed();
-        combined.facts.began_unkeyed =
-            stores.iter().any(|facts| facts.began_unkeyed) && stores.iter().all(began_unkeyed);
-
-        // Unkeyed aliases work with any sharding, and earlier releases accept such stores.
-        if combined.shardings_differ && !combined.facts.began_unkeyed {
+        let combined = combine(stores).ok_or_else(|| config("at least one store is required"))?;
+        if combined.shardings_differ {
             return Err(config(SHARDINGS_DIFFER));
         }
         Ok(combined)
@@ -36,10 +29,9 @@ impl CombinedFacts {
     /// Combines the properties again, after a store was opened.
     pub(crate) fn updated(&self, stores: &[&StoreFacts]) -> Self {
         let mut combined = combine(stores).unwrap_or_else(|| self.clone());
-        combined.facts.began_unkeyed = self.facts.began_unkeyed;
 
         // It is too late to refuse the stores, so those that were open from the start go on.
-        if combined.shardings_differ && !self.facts.began_unkeyed {
+        if combined.shardings_differ {
             combined.facts.sharding = self.facts.sharding.clone();
         }
         combined
@@ -93,23 +85,14 @@ fn combine(stores: &[&StoreFacts]) -> Option<CombinedFacts> {
 
 /// Returns the sharding of the stores that are open; `None` if they disagree.
 fn common_sharding(stores: &[&StoreFacts]) -> Option<Sharding> {
-    let has_unkeyed_users = stores
-        .iter()
-        .any(|facts| facts.sharding.has_unkeyed_users());
     let mut known = stores
         .iter()
         .filter(|facts| knows_sharding(facts))
         .map(|facts| &facts.sharding);
     let first = known.clone().next().cloned().unwrap_or_default();
 
-    let agrees = |sharding: &Sharding| {
-        // Without a key, it makes no difference whether users are placed by it.
-        sharding.fingerprint() == first.fingerprint()
-            && (!sharding.is_keyed() || sharding.has_unkeyed_users() == has_unkeyed_users)
-    };
-    known
-        .all(agrees)
-        .then(|| first.with_unkeyed_users(has_unkeyed_users))
+    let agree = known.all(|sharding| *sharding == first);
+    agree.then_some(first)
 }
 
 /// Returns `false` if the sharding may only be the default of a store that is not open.

@@ -4,8 +4,8 @@
 //! With `hide_users`, the store knows a user by an *alias*, which contains a keyed hash of the
 //! name. The name itself is kept in an encrypted entry.
 //!
-//! An alias also names the user's shard. A layer that was built before its store was open computes
-//! that without the store's sharding key, and so writes *unkeyed* aliases.
+//! An alias also names the user's shard. Up to Release 15, a layer that was built before its store
+//! was open computed that without the store's sharding key. Such *unkeyed* aliases are still read.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -44,11 +44,9 @@ pub(super) struct Cipher {
     pub(super) keys: Vec<EncryptionKey>,
     pub(super) plain: Plain,
     pub(super) hides_users: bool,
-    /// `true` if the layer was built before its store was open.
-    pub(super) began_unkeyed: bool,
     /// The name of the store in errors.
     pub(super) store: &'static str,
-    /// The sharding of the aliases that this server writes.
+    /// The sharding of the store.
     pub(super) sharding: Sharding,
 }
 
@@ -206,20 +204,10 @@ impl Cipher {
         Some((name, sealed))
     }
 
-    /// Returns whether new sessions of users are stored under an alias.
-    pub(super) fn writes_aliases(&self) -> bool {
-        self.hides_users && self.plain != Plain::Written
-    }
-
-    /// Returns whether this server writes other aliases than the store's sharding key gives.
-    pub(super) fn writes_unkeyed_aliases(&self) -> bool {
-        self.writes_aliases() && self.sharding.is_keyed() && self.sharding.has_unkeyed_users()
-    }
-
     /// Returns whether new sessions of a subject are stored under an alias. Those of metadata are
     /// not: stores leave them out of counts by their names.
     pub(super) fn hides(&self, subject: &Subject) -> bool {
-        self.writes_aliases() && !is_reserved(subject.as_str())
+        self.hides_users && self.plain != Plain::Written && !is_reserved(subject.as_str())
     }
 
     /// The name under which new sessions of a subject are stored.
@@ -236,13 +224,12 @@ impl Cipher {
     /// The aliases of a user under the store's own sharding, one for each key. Another server may
     /// use them although this one does not.
     pub(super) fn aliases(&self, subject: &Subject) -> impl Iterator<Item = Subject> {
-        self.aliases_by(self.sharding.with_unkeyed_users(false), subject)
+        self.aliases_by(self.sharding.clone(), subject)
     }
 
     /// The further aliases of a user if the store's sharding has a key.
     pub(super) fn unkeyed_aliases(&self, subject: &Subject) -> impl Iterator<Item = Subject> {
-        let differ = self.sharding.with_unkeyed_users(false).shard_of(subject)
-            != Sharding::default().shard_of(subject);
+        let differ = self.sharding.shard_of(subject) != Sharding::default().shard_of(subject);
         let aliases = differ.then(|| self.aliases_by(Sharding::default(), subject));
         aliases.into_iter().flatten()
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use session_core::store::{SessionStore, Sharding, StoreFacts};
+use session_core::store::{SessionStore, StoreFacts};
 
 use super::cipher::{Cipher, Plain};
 use super::key::EncryptionKey;
@@ -25,7 +25,6 @@ impl<S: SessionStore> EncryptedBuilder<S> {
             keys: vec![key],
             plain: Plain::Refused,
             hides_users: false,
-            began_unkeyed: facts.began_unkeyed,
             store: facts.name,
             sharding: facts.sharding.clone(),
         };
@@ -70,10 +69,9 @@ impl<S: SessionStore> EncryptedBuilder<S> {
 
     /// Also hides users' names. It can be added and removed while people are signed in.
     ///
-    /// Give the store a [keyed sharding](Sharding::keyed) as well. Otherwise
+    /// Give the store a [keyed sharding](session_core::store::Sharding::keyed) as well. Otherwise
     /// the id of each session begins with 16 bits of a hash of the name, which is enough to tell
-    /// who is signed in. The same happens in front of a [`Connecting`](crate::Connecting) that is
-    /// not open yet, so build this layer in its closure.
+    /// who is signed in.
     #[must_use]
     pub fn hide_users(mut self) -> Self {
         self.cipher.hides_users = true;
@@ -106,38 +104,20 @@ impl Settings {
     pub(super) fn new(mut cipher: Cipher, source: &StoreFacts, registry: &Registry) -> Self {
         let mut facts = source.clone();
         facts.bounds = size::plain(&facts.bounds);
-        facts.began_unkeyed = cipher.began_unkeyed;
         facts.has_unkeyed_aliases = Some(Arc::clone(&registry.has_unkeyed_aliases));
         facts.has_hidden_users = Some(Arc::clone(&registry.has_hidden_users));
 
-        // Earlier releases that start like this server find its users only under unkeyed aliases.
-        // The ids of their sessions must be in the same shards.
-        if cipher.began_unkeyed && cipher.writes_aliases() {
-            facts.sharding = facts.sharding.with_unkeyed_users(true);
-        }
         cipher.store = facts.name;
         cipher.sharding = facts.sharding.clone();
 
-        if cipher.hides_users && !facts.is_provisional {
-            warn_if_ids_reveal_users(&facts.sharding);
+        if cipher.hides_users && !facts.is_provisional && !facts.sharding.is_keyed() {
+            tracing::warn!(
+                target: "sessions",
+                "session ids can be linked to their users despite `hide_users`: configure the \
+                 store with `Sharding::keyed`. This requires a new store, so all users must sign \
+                 in again"
+            );
         }
         Self { cipher, facts }
-    }
-}
-
-fn warn_if_ids_reveal_users(sharding: &Sharding) {
-    if !sharding.is_keyed() {
-        tracing::warn!(
-            target: "sessions",
-            "session ids can be linked to their users despite `hide_users`: configure the store \
-             with `Sharding::keyed`. This requires a new store, so all users must sign in again"
-        );
-    } else if sharding.has_unkeyed_users() {
-        tracing::warn!(
-            target: "sessions",
-            "session ids can be linked to their users despite `hide_users`, because the layers \
-             were built before the store was open: build them in the closure passed to \
-             `Connecting::start`"
-        );
     }
 }

@@ -8,14 +8,15 @@
 //! server begins to encrypt with it is refused, instead of becoming the newest and locking all
 //! other servers out. The documentation of `Encrypted` lists the steps of a change of keys.
 //!
-//! A server that writes unkeyed aliases announces that in the same list, so that revokes on
-//! other servers refuse its sign-ins.
+//! A server of Release 15 that writes unkeyed aliases announces that in the same list, so that
+//! revokes on other servers refuse its sign-ins, and fail rather than miss its sessions.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use session_core::Timeouts;
 use session_core::store::encryption::{KEYS, RegisteredKey, UnkeyedAliases, key_of};
 use session_core::store::metadata::{self, Metadata, Stored};
 use session_core::store::wait::Deadline;
@@ -52,7 +53,7 @@ pub(super) struct Registry {
     /// `true` if this server's keys fit the store.
     has_key: AtomicBool,
     all_hide_users: AtomicBool,
-    /// `true` if this server or another writes unkeyed aliases.
+    /// `true` while unkeyed aliases are announced.
     pub(super) has_unkeyed_aliases: Arc<AtomicBool>,
     /// `true` if this server or another hides users.
     pub(super) has_hidden_users: Arc<AtomicBool>,
@@ -139,6 +140,7 @@ impl<S: SessionStore> Encrypted<S> {
         let mut unkeyed = Vec::new();
         if stored.iter().any(|entry| entry.value.is_none()) {
             unkeyed = metadata::list::<UnkeyedAliases>(source, KEYS).await?;
+            unkeyed.retain(|entry| entry.value.is_some());
         }
 
         // The store has replied, so its sharding is known.
@@ -168,11 +170,9 @@ impl<S: SessionStore> Encrypted<S> {
         registry
             .has_hidden_users
             .store(has_hidden_users, Ordering::Relaxed);
-        let has_unkeyed_aliases =
-            cipher.writes_unkeyed_aliases() || unkeyed.iter().any(|entry| entry.value.is_some());
         registry
             .has_unkeyed_aliases
-            .store(has_unkeyed_aliases, Ordering::Relaxed);
+            .store(!unkeyed.is_empty(), Ordering::Relaxed);
         registry.has_key.store(own.is_ok(), Ordering::Release);
         let own = own.map_err(|why| {
             let error = StoreError::new(cipher.store, ErrorKind::Config).because(why);
@@ -230,8 +230,11 @@ impl<S: SessionStore> Encrypted<S> {
             let life = key.generation.map_or(ANNOUNCED, |_| IN_USE);
             self.keep_listed(&ticket, key, life, stored).await?;
         }
-        if self.cipher().writes_unkeyed_aliases() {
-            self.keep_listed(&ticket, &UnkeyedAliases, IN_USE, unkeyed)
+
+        // The announcement would lapse before its sessions have ended, so it is extended, once.
+        let is_extended = |entry: &Stored<_>| entry.expires_at > entry.created_at + IN_USE;
+        if !unkeyed.is_empty() && !unkeyed.iter().any(is_extended) {
+            self.keep_listed(&ticket, &UnkeyedAliases, Timeouts::MAX_ABSOLUTE, unkeyed)
                 .await?;
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! Encryption in front of a store that is still being opened, and the two aliases that a hidden
-//! user then has.
+//! Encryption in front of a store that is still being opened, and the unkeyed aliases under which
+//! Release 15 stored hidden users in that case.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,10 +7,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::TryStreamExt as _;
 use session_core::store::bulk::Walk;
+use session_core::store::encryption::{KEYS, UnkeyedAliases};
+use session_core::store::record::EntryName;
 use session_core::store::{
-    ErrorKind, Freshness, LoadOutcome, SessionId, SessionStore, Sharding, SharedStore, StoreError,
+    ErrorKind, Freshness, LoadOutcome, NewRecord, Record, SessionId, SessionStore, Sharding,
+    SharedStore, SignInOutcome, StoreError, Subject, Ticket, metadata,
 };
-use session_core::{ManualClock, Sessions};
+use session_core::{JsonText, ManualClock, Sessions};
 use store_layers::{Encrypted, EncryptionKey};
 use store_memory::MemoryStore;
 use test_intercept::{Fault, Intercept, Interceptor, Script, Verb};
@@ -21,11 +24,12 @@ use crate::connecting::{
     Late, Stack, assert_starts_do_not_matter, cached, draining, finish, keyed, sharded, sign_in,
     subject,
 };
-use crate::draining::world::ids;
+use crate::draining::world::{ids, new_record};
 
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
 const SECOND: Duration = Duration::from_secs(1);
+const DAY: Duration = Duration::from_hours(24);
 
 fn encrypted(store: SharedStore) -> SharedStore {
     Arc::new(Encrypted::builder(store, EncryptionKey::parse(KEY).unwrap()).build())
@@ -79,11 +83,67 @@ async fn started_before(stack: Stack, stores: &[impl SessionStore + Clone; 2]) -
     store
 }
 
-async fn stored_name(source: &MemoryStore, id: SessionId) -> String {
+/// A sign-in under an unkeyed alias, as a server of Release 15 makes it.
+struct UnkeyedSignIn {
+    store: SharedStore,
+    ticket: Ticket,
+    id: SessionId,
+    record: NewRecord,
+}
+
+impl UnkeyedSignIn {
+    async fn begin(stores: &[impl SessionStore + Clone; 2], user: &Subject) -> Self {
+        // A store without a sharding key gets the same id, alias and entries.
+        let unkeyed = MemoryStore::new();
+        let id = sign_in(&hidden(Arc::new(unkeyed.clone())), user).await;
+        let stored = stored_record(&unkeyed, id).await;
+        let entry = |(name, text): (&str, &str)| {
+            let text = JsonText::parse(text).unwrap();
+            (EntryName::new(name).unwrap(), text)
+        };
+
+        let store = started_after(sharded, stores);
+        let ticket = store.ticket(&subject(stored.subject().unwrap())).await;
+        Self {
+            ticket: ticket.unwrap(),
+            record: new_record().with_entries(stored.entries().map(entry)),
+            store,
+            id,
+        }
+    }
+
+    /// Returns `None` if it is refused.
+    async fn finish(self) -> Option<SessionId> {
+        let outcome = self
+            .store
+            .sign_in(&self.ticket, self.id, &self.record, None);
+        matches!(outcome.await.unwrap(), SignInOutcome::Admitted { .. }).then_some(self.id)
+    }
+}
+
+async fn sign_in_unkeyed(stores: &[impl SessionStore + Clone; 2], user: &Subject) -> SessionId {
+    let sign_in = UnkeyedSignIn::begin(stores, user).await;
+    sign_in.finish().await.unwrap()
+}
+
+/// Announces unkeyed aliases as a server of Release 15 does.
+async fn announce(stores: &[impl SessionStore; 2]) {
+    for store in stores {
+        let ticket = metadata::ticket(store, KEYS).await.unwrap();
+        let announced = metadata::insert(store, &ticket, &UnkeyedAliases, 14 * DAY);
+        announced.await.unwrap();
+    }
+}
+
+async fn check_keys(server: &SharedStore) {
+    server.abilities().status.unwrap().status().await.unwrap();
+}
+
+async fn stored_record(source: &MemoryStore, id: SessionId) -> Record {
     let LoadOutcome::Live(record) = source.load(id, Freshness::Source).await.unwrap() else {
         panic!("the session is not in this store");
     };
-    record.subject().unwrap().to_owned()
+    record
 }
 
 #[tokio::test(start_paused = true)]
@@ -110,19 +170,20 @@ async fn each_server_opens_lists_and_revokes_the_sessions_of_the_other() {
         let alice = subject("alice");
 
         for server in &servers {
-            let mut both = [
+            let mut all = [
                 sign_in(&servers[0], &alice).await,
                 sign_in(&servers[1], &alice).await,
+                sign_in_unkeyed(&stores, &alice).await,
             ];
-            both.sort_unstable();
-            assert_eq!(ids(server, &alice).await, both);
-            for id in both {
+            all.sort_unstable();
+            assert_eq!(ids(server, &alice).await, all);
+            for id in all {
                 let loaded = server.load(id, Freshness::Source).await.unwrap();
                 assert!(
                     matches!(loaded, LoadOutcome::Live(record) if record.subject() == Some("alice"))
                 );
             }
-            assert_eq!(server.revoke(&alice, None).await.unwrap().len(), 2);
+            assert_eq!(server.revoke(&alice, None).await.unwrap().len(), 3);
         }
     }
 }
@@ -140,30 +201,30 @@ async fn a_revoke_refuses_a_sign_in_that_is_under_way_on_the_other_server() {
             second.revoke(&alice, None).await.unwrap();
             assert_eq!(finish(first, &ticket).await, None);
         }
+
+        announce(&stores).await;
+        let unkeyed = UnkeyedSignIn::begin(&stores, &subject("alice")).await;
+        after.revoke(&subject("alice"), None).await.unwrap();
+        assert_eq!(unkeyed.finish().await, None);
     }
 }
 
-/// Released servers know only their own alias, so each program must go on writing that.
 #[tokio::test(start_paused = true)]
-async fn the_alias_that_is_written_depends_on_the_start_as_in_earlier_releases() {
+async fn the_alias_that_is_written_is_keyed_whichever_started_first() {
     let alice = subject("alice");
     let source = keyed();
-    let opening = [Late::new(source.clone()), Late::new(keyed())];
+    let opening = [Late::new(source.clone()), Late::new(source.clone())];
     let shards = sharded(opening.each_ref().map(Late::store));
     let before = hidden(opening[0].store());
     for late in &opening {
         late.open().await;
     }
 
-    // The shards were built too early, although the encryption is not.
-    for (server, sharding) in [
-        (before, Sharding::default()),
-        (hidden(shards), Sharding::default()),
-        (hidden(opening[0].store()), source.facts().sharding.clone()),
-    ] {
-        let id = sign_in(&server, &alice).await;
-        let prefix = format!("~user:{:04x}:", sharding.shard_of(&alice).number());
-        assert!(stored_name(&source, id).await.starts_with(&prefix));
+    let shard = source.facts().sharding.shard_of(&alice);
+    let prefix = format!("~user:{:04x}:", shard.number());
+    for server in [before, hidden(shards), hidden(opening[0].store())] {
+        let record = stored_record(&source, sign_in(&server, &alice).await).await;
+        assert!(record.subject().unwrap().starts_with(&prefix));
     }
 }
 
@@ -173,10 +234,7 @@ async fn sessions_under_an_alias_that_nobody_has_announced_are_revoked() {
     for stack in SHARDED {
         let stores = scripted();
         let alice = subject("alice");
-        let id = sign_in(&started_before(stack, &stores).await, &alice).await;
-        for store in &stores {
-            store.revoke(&subject("session:keys"), None).await.unwrap();
-        }
+        let id = sign_in_unkeyed(&stores, &alice).await;
 
         let after = started_after(stack, &stores);
         assert_eq!(ids(&after, &alice).await, [id]);
@@ -210,9 +268,8 @@ async fn the_store_of_the_unkeyed_alias_is_needed_only_if_a_server_writes_that()
         assert_eq!(after.revoke(&bob, None).await.unwrap(), [id]);
         stores[1].heal();
 
-        let before = started_before(stack, &stores).await;
-        before.abilities().status.unwrap().status().await.unwrap();
-        sign_in(&before, &bob).await;
+        announce(&stores).await;
+        check_keys(&after).await;
 
         stores[1].fail_all(&Verb::ALL, Fault::Refused);
         let error = after.revoke(&bob, None).await.unwrap_err();
@@ -221,20 +278,26 @@ async fn the_store_of_the_unkeyed_alias_is_needed_only_if_a_server_writes_that()
     }
 }
 
-/// Released servers write and look for exactly this entry.
+/// Servers of Release 15 write and look for exactly this entry.
 #[tokio::test(start_paused = true)]
-async fn the_announcement_of_unkeyed_aliases_does_not_change() {
-    let stores = scripted();
-    let before = started_before(SHARDED[0], &stores).await;
-    before.abilities().status.unwrap().status().await.unwrap();
+async fn an_announcement_of_unkeyed_aliases_lasts_as_long_as_their_sessions_can() {
+    let clock = ManualClock::default();
+    let builder = MemoryStore::builder().sharding(Sharding::keyed(&[7; 32]));
+    let store = builder.clock(clock.clone()).build();
+    let server = hidden(Arc::new(store.clone()));
+    announce(&[store.clone(), store.clone()]).await;
 
-    let mut announced = Vec::new();
-    for store in &stores {
-        for (_, record) in store.sessions_of(&subject("session:keys")).await.unwrap() {
-            announced.extend(record.get("session:unkeyed-aliases").map(str::to_owned));
-        }
+    for (days, expected) in [(0, vec!["null"]), (399, vec!["null"]), (2, vec![])] {
+        clock.advance(days * DAY);
+        check_keys(&server).await;
+
+        let listed = store.sessions_of(&subject(KEYS)).await.unwrap();
+        let announced: Vec<_> = listed
+            .iter()
+            .filter_map(|(_, record)| record.get("session:unkeyed-aliases"))
+            .collect();
+        assert_eq!(announced, expected);
     }
-    assert_eq!(announced, ["null"]);
 }
 
 /// Lists and revokes a user's sessions while the other store hangs. Returns the time that each
@@ -278,7 +341,6 @@ async fn a_store_that_hangs_delays_the_hidden_users_of_another_but_fails_no_call
     }
 }
 
-/// The announcement of unkeyed aliases lapses after two weeks, and sessions may last longer.
 #[tokio::test(start_paused = true)]
 async fn a_slow_store_is_not_taken_for_empty() {
     for stack in SHARDED {
@@ -286,15 +348,12 @@ async fn a_slow_store_is_not_taken_for_empty() {
             for delay in [Duration::from_millis(600), 4 * SECOND] {
                 let stores = [keyed(), keyed()];
                 let user = subject(user);
-                let id = sign_in(&started_before(stack, &stores).await, &user).await;
-                for store in &stores {
-                    store.revoke(&subject("session:keys"), None).await.unwrap();
-                }
+                let id = sign_in_unkeyed(&stores, &user).await;
 
                 let mut delays = [Duration::ZERO; 2];
                 delays[unkeyed] = delay;
                 let server = stack([0, 1].map(|at| slow(&stores[at], delays[at])));
-                server.abilities().status.unwrap().status().await.unwrap();
+                check_keys(&server).await;
 
                 assert_eq!(ids(&server, &user).await, [id]);
                 assert_eq!(server.revoke(&user, None).await.unwrap(), [id]);
@@ -400,10 +459,7 @@ async fn a_list_asks_only_the_users_own_store_if_no_server_hides_users() {
 async fn a_revoke_finds_hidden_users_although_no_server_hides_them_any_more() {
     let stores = scripted();
     let alice = subject("alice");
-    let id = sign_in(&started_before(SHARDED[0], &stores).await, &alice).await;
-    for store in &stores {
-        store.revoke(&subject("session:keys"), None).await.unwrap();
-    }
+    let id = sign_in_unkeyed(&stores, &alice).await;
 
     let plain = started_after(|stores| encrypted(sharded(stores)), &stores);
     assert_eq!(plain.revoke(&alice, None).await.unwrap(), [id]);

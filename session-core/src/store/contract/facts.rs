@@ -44,12 +44,8 @@ pub struct StoreFacts {
     /// `true` while the store, or one behind it, is still being opened. The other properties may
     /// then be defaults, so a layer must read them again later.
     pub is_provisional: bool,
-    /// `true` if an `Encrypted` in front of this store writes unkeyed aliases, because the store
-    /// was not open when it or a layer in between was built. For `store-layers`.
-    #[doc(hidden)]
-    pub began_unkeyed: bool,
-    /// Present if the store is an `Encrypted`, and `true` while a server is known to write unkeyed
-    /// aliases into it. For `store-layers`.
+    /// Present if the store is an `Encrypted`, and `true` while it is known to have sessions under
+    /// unkeyed aliases. For `store-layers`.
     #[doc(hidden)]
     pub has_unkeyed_aliases: Option<Arc<AtomicBool>>,
     /// Present if the store is an `Encrypted`, and `true` while a server is known to hide users in
@@ -73,7 +69,6 @@ impl StoreFacts {
             copies: None,
             time_limit: Duration::from_secs(5),
             is_provisional: false,
-            began_unkeyed: false,
             has_unkeyed_aliases: None,
             has_hidden_users: None,
         }
@@ -132,7 +127,6 @@ impl PartialEq for StoreFacts {
             copies,
             time_limit,
             is_provisional,
-            began_unkeyed,
             has_unkeyed_aliases,
             has_hidden_users,
         } = self;
@@ -147,7 +141,6 @@ impl PartialEq for StoreFacts {
             && *copies == other.copies
             && *time_limit == other.time_limit
             && *is_provisional == other.is_provisional
-            && *began_unkeyed == other.began_unkeyed
             && shared(has_unkeyed_aliases) == shared(&other.has_unkeyed_aliases)
             && shared(has_hidden_users) == shared(&other.has_hidden_users)
     }

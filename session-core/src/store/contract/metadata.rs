@@ -45,6 +45,8 @@ pub trait Metadata: Serialize + DeserializeOwned + Sync {
 pub struct Stored<T> {
     /// The id of its record.
     pub id: SessionId,
+    /// The time at which it was stored.
+    pub created_at: Timestamp,
     /// The time at which it expires.
     pub expires_at: Timestamp,
     /// `None` if it cannot be read, as when its encryption key was removed.
@@ -64,6 +66,7 @@ pub async fn list<T: Metadata>(
     let records = store.sessions_of(&subject).await?.into_iter();
     let stored = records.map(|(id, record)| Stored {
         id,
+        created_at: record.created_at(),
         expires_at: record.expires_at(),
         value: record
             .get(T::ENTRY)

@@ -23,8 +23,6 @@ pub(super) enum Excuse {
     Timeout,
     /// The user has more devices than the limit allows.
     Limit,
-    /// A second factor is judged under another alias than the password was.
-    E6,
     /// A sign-in that met a failure has left a session behind, which counts towards the limit.
     E8,
     /// The password has changed, but its request has failed.
@@ -45,7 +43,7 @@ impl Excuse {
     pub(super) const fn needs_no_failure(self) -> bool {
         matches!(
             self,
-            Self::OwnWish | Self::Timeout | Self::Limit | Self::E6 | Self::E52(_)
+            Self::OwnWish | Self::Timeout | Self::Limit | Self::E52(_)
         )
     }
 }
@@ -131,7 +129,6 @@ impl<'a> History<'a> {
         let mut excuses = Self::applicable([
             (Excuse::OwnWish, self.was_asked_for()),
             (Excuse::Timeout, self.has_timed_out()),
-            (Excuse::E6, any(is_code_under_other_alias)),
             (Excuse::E14, any(has_failed_after_new_password)),
             (Excuse::E26, self.has_lost_credentials()),
             (Excuse::E29, any(has_code_failed)),
@@ -435,12 +432,6 @@ impl<'a> History<'a> {
         let cases = cases.into_iter().filter(|(_, applies)| *applies);
         cases.map(|(excuse, _)| excuse).collect()
     }
-}
-
-fn is_code_under_other_alias(trace: &Trace) -> bool {
-    trace.visit.action == Action::SignInWithCode
-        && trace.met_two_aliases
-        && trace.is_refused_as("revoked")
 }
 
 fn has_failed_after_new_password(trace: &Trace) -> bool {

@@ -19,7 +19,7 @@ use crate::model::{Checked, ensure};
 use crate::moves::{User, name};
 use crate::setup::{Feature, Keys, MINUTE, SECOND, Settings, Setup};
 use crate::story::{Report, Story};
-use crate::world::{Backend, HANG, Outage, STARTS_BEFORE_STORES, Server, World, in_simulated_time};
+use crate::world::{Backend, HANG, Outage, Server, World, in_simulated_time};
 
 /// Shorter than the timeout of `Users::load`, so that no request has to fail.
 const STALL: Duration = Duration::from_secs(4);
@@ -218,7 +218,7 @@ impl<'a> Site<'a> {
 
             // A cart and a pending sign-in wait in a visitor's session, which may be in any shard.
             let was_visitor = has_done(Action::FillCart) || has_done(Action::SignInWithCode);
-            if self.shards_of(user).contains(&shard) || was_visitor {
+            if shard_of(user, self.world.backend.sharding()) == shard || was_visitor {
                 continue;
             }
             let mut exchanges = trace.exchanges.iter();
@@ -252,23 +252,9 @@ impl<'a> Site<'a> {
         self.hides_users() && (revokes || lists && is_unkeyed)
     }
 
-    /// The shards in which a user may have sessions. Hidden users have a second one if a server
-    /// places them without the sharding key.
-    fn shards_of(&self, user: User) -> Vec<usize> {
-        let mut shards = vec![shard_of(user, self.world.backend.sharding())];
-        if self.has_two_aliases() {
-            shards.push(shard_of(user, &Sharding::default()));
-        }
-        shards
-    }
-
     fn hides_users(&self) -> bool {
         let storage = self.servers[0].settings.storage;
         storage.hides_users && storage.keys != Keys::None
-    }
-
-    pub(super) fn has_two_aliases(&self) -> bool {
-        self.hides_users() && self.servers.len() > STARTS_BEFORE_STORES
     }
 
     /// Lets each device come back, and checks that it has lost nothing without an excuse.

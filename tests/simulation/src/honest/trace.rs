@@ -23,8 +23,6 @@ pub(super) struct Trace {
     pub(super) outage: Option<Outage>,
     /// Set if its calls to the store took time, so that others may have come in between.
     pub(super) met_delays: bool,
-    /// Set if some servers hid its user under a keyed alias, and others under an unkeyed one.
-    pub(super) met_two_aliases: bool,
     /// Set if the user's password is another one afterwards.
     pub(super) has_changed_password: bool,
     /// The name of the entry that a write adds.

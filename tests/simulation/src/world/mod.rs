@@ -30,7 +30,7 @@ pub(crate) use self::network::{HANG, Network};
 use self::outage::Outages;
 pub(crate) use self::outage::{Outage, Symptom};
 pub(crate) use self::peer::Peer;
-pub(crate) use self::server::{LAYERS, STARTS_BEFORE_STORES, Server};
+pub(crate) use self::server::{LAYERS, Server};
 use crate::moves::FeedState;
 use crate::setup::Setup;
 
