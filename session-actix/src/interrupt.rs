@@ -7,6 +7,7 @@
 
 use std::cell::Cell;
 use std::future::pending;
+use std::mem::DropGuard;
 use std::rc::Rc;
 use std::sync::Once;
 
@@ -60,28 +61,13 @@ async fn catch<B: MessageBody + 'static>(
 
     let (interrupt, interrupted) = oneshot::channel();
     let outer = session.interrupt.replace(Some(interrupt));
-    let _restore = Restore {
-        interrupt: &session.interrupt,
-        outer,
-    };
+    // Even if a timeout drops this future: middleware further out may still use an extractor.
+    let _restore = DropGuard::new(outer, |outer| session.interrupt.set(outer));
 
     tokio::select! {
         biased;
         result = next.call(request) => result.map(ServiceResponse::map_into_boxed_body),
         Ok(response) = interrupted => Ok(response),
-    }
-}
-
-/// Puts the outer middleware's channel back, even if a timeout drops the future of [`catch`]:
-/// middleware further out may still use an extractor.
-struct Restore<'a> {
-    interrupt: &'a Interrupt,
-    outer: Option<oneshot::Sender<ServiceResponse>>,
-}
-
-impl Drop for Restore<'_> {
-    fn drop(&mut self) {
-        self.interrupt.set(self.outer.take());
     }
 }
 
