@@ -4,7 +4,8 @@ use std::rc::Rc;
 
 use test_servers::DeviceKey;
 
-use super::request::{InFlight, Outcome};
+use super::reply::Outcome;
+use super::request::InFlight;
 use super::{Player, pick};
 use crate::model::{BoundCookie, Checked, End, Form, SessionNo, Truth, ensure};
 use crate::moves::Device;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::Player;
 use super::pages::no_op;
-use super::request::{Outcome, Reply, Route};
+use super::reply::{Outcome, Reply};
+use super::request::Route;
 use crate::model::{Checked, End, SessionNo, Truth, ensure};
 use crate::moves::{Device, Login, PeerCall, User};
 use crate::world::Peer;

@@ -4,7 +4,8 @@ use session_core::adapter::Presented;
 use session_core::{AttemptLimit, Client, SessionError, SessionHandle};
 
 use super::Player;
-use super::request::{Exchange, InFlight, Outcome, Reply, Route};
+use super::reply::{Outcome, Reply};
+use super::request::{Exchange, InFlight, Route};
 use super::tokens::BLANK;
 use crate::model::guesses::{Count, PER_ACCOUNT, PER_CLIENT, PER_PAIR, WINDOW};
 use crate::model::{Checked, Truth};

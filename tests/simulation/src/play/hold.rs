@@ -13,7 +13,8 @@ use tokio::time::sleep;
 
 use super::deploy::probe;
 use super::pages::no_op;
-use super::request::{InFlight, Reply};
+use super::reply::Reply;
+use super::request::InFlight;
 use super::{PAUSE, Player};
 use crate::model::{Checked, End, Moment, Truth, ensure};
 use crate::moves::{Move, User};

@@ -3,7 +3,8 @@
 use session_core::SessionHandle;
 
 use super::Player;
-use super::request::{Outcome, Route};
+use super::reply::Outcome;
+use super::request::Route;
 use crate::model::{Checked, CredentialNo, Kind, Session, SessionNo, Truth, ensure};
 use crate::moves::{Device, User};
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use session_core::{LinkPurpose, SessionError, SessionHandle};
 
-use super::request::{Exchange, InFlight, Outcome, Reply, Route};
+use super::reply::{Outcome, Reply};
+use super::request::{Exchange, InFlight, Route};
 use super::tokens::BLANK;
 use super::{Player, pick};
 use crate::model::{Checked, End, Link, Truth, ensure};

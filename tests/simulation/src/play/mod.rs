@@ -23,6 +23,8 @@ mod operator;
 mod pages;
 mod program;
 mod races;
+mod receive;
+mod reply;
 mod request;
 mod resubmit;
 mod retry;

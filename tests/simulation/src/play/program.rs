@@ -4,7 +4,8 @@ use session_core::{SessionError, SessionHandle, SignIn};
 
 use super::Player;
 use super::cookies::id_in;
-use super::request::{NOTE, Outcome, Reply, inspect};
+use super::reply::{Outcome, Reply};
+use super::request::{NOTE, inspect};
 use crate::model::{Checked, CredentialNo, End, Form, Truth, ensure};
 use crate::moves::{Device, Job, Login};
 

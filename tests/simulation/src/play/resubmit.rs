@@ -1,7 +1,7 @@
 //! Forms that revoke the cookie with which they are sent, and may be sent again.
 
 use super::Player;
-use super::request::Reply;
+use super::reply::Reply;
 use crate::model::{Checked, Truth, ensure};
 use crate::moves::{Code, Device, Login, Move, Submitted};
 use crate::story::Trouble;

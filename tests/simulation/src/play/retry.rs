@@ -7,7 +7,7 @@ use std::rc::Rc;
 use session_core::EventKind;
 use tokio::time::sleep;
 
-use super::request::{Outcome, Reply};
+use super::reply::{Outcome, Reply};
 use super::{PAUSE, Player};
 use crate::model::{Checked, SessionNo, Truth, ensure};
 use crate::moves::Move;

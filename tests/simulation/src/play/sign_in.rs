@@ -6,7 +6,8 @@ use futures_util::future::join;
 use session_core::{Clock as _, EndCause, EventKind, SessionError, SessionHandle, SignIn, Ticket};
 
 use super::Player;
-use super::request::{Outcome, Reply, Route};
+use super::reply::{Outcome, Reply};
+use super::request::Route;
 use crate::model::{Attempt, Checked, End, Revoked, SessionNo, Truth, ensure};
 use crate::moves::{Claims, Device, Login, Names, User};
 use crate::setup::HOUR;

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use session_core::{SessionError, SessionHandle, SignIn, Verified};
 
 use super::Player;
-use super::request::{Outcome, Route};
+use super::reply::Outcome;
+use super::request::Route;
 use crate::model::guesses::Count;
 use crate::model::{Attempt, Checked, End, SessionNo, Truth, ensure};
 use crate::moves::{Code, Device, Edit, Factor, Login, Submitted};

@@ -10,7 +10,8 @@ use session_token::{TokenResponse, Tokens};
 
 use super::Player;
 use super::client::Delivery;
-use super::request::{InFlight, Outcome, Reply, Route};
+use super::reply::{Outcome, Reply};
+use super::request::{InFlight, Route};
 use crate::model::{Attempt, Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
 use crate::moves::{Device, Factor, Login, Token};
 use crate::setup::{Feature, Lifetime, SECOND};

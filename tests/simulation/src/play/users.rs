@@ -8,7 +8,8 @@ use session_token::Tokens;
 
 use super::Player;
 use super::pages::no_op;
-use super::request::{Outcome, Route, as_refusal};
+use super::reply::{Outcome, as_refusal};
+use super::request::Route;
 use crate::model::{Checked, Kind, Proof, Revoked, Truth, ensure};
 use crate::moves::{Device, Edit, Factor, Submitted, User};
 use crate::setup::MINUTE;

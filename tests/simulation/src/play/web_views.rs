@@ -4,7 +4,8 @@ use session_core::SessionHandle;
 use session_token::Tokens;
 
 use super::Player;
-use super::request::{Exchange, InFlight, Outcome, Reply, Route};
+use super::reply::{Outcome, Reply};
+use super::request::{Exchange, InFlight, Route};
 use super::tokens::BLANK;
 use crate::model::{Checked, CredentialNo, End, Form, Kind, SessionNo, Truth, ensure};
 use crate::moves::Device;
