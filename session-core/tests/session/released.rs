@@ -10,7 +10,7 @@ use session_core::store::{NewRecord, Record, Remember, SessionStore as _};
 use session_core::{JsonText, SessionError, SessionHandle, SessionId, Subject};
 use session_core::{Timeouts, TokenFormat};
 
-use crate::support::{Jar, World};
+use crate::support::{Jar, World, rotate};
 
 /// Stores the session of a file, at the time at which it began. Returns its id and its token.
 async fn restore(world: &World, file: &str) -> (SessionId, Jar) {
@@ -73,7 +73,7 @@ async fn the_window_of_a_refresh_token_starts_with_the_recorded_response() {
         world.pass(seconds);
 
         let session = world.sessions.open(Presented::vouched(id));
-        let repeated = session.rotate(0, repeats).await;
+        let repeated = rotate(&session, 0, repeats).await;
         assert_eq!(repeated.is_ok(), can_be_repeated, "after {seconds} s");
     }
 }

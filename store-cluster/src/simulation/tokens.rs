@@ -120,7 +120,10 @@ impl Site {
         loop {
             let server = &self.servers[self.random(self.servers.len())];
             let session = open(server, self.id);
-            let outcome = session.rotate(number, RULES).await;
+            let outcome = session.exchange_number(number, RULES).await;
+            if outcome.is_ok() {
+                session.start_window(number).await;
+            }
             session.commit(HandlerOutcome::Answered).await;
 
             match outcome {

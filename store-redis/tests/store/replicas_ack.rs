@@ -232,8 +232,12 @@ async fn a_phone_that_repeats_its_refresh_token_after_the_window_stays_signed_in
     site.without_replica(async {
         let mut held = 0;
         for _ in 0..6 {
-            match request().rotate(held, repeats).await {
-                Ok(next) => held = next,
+            let session = request();
+            match session.exchange_number(held, repeats).await {
+                Ok(next) => {
+                    session.start_window(held).await;
+                    held = next;
+                }
                 failed => assert_unreplicated(failed),
             }
             clock.advance(Duration::from_secs(31));

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::loaded_users::MAX_AGE_AT_FIRST_USE;
 use crate::session::error::SessionError;
+use crate::session::user::loaded::MAX_AGE_AT_FIRST_USE;
 use crate::store::wait;
 
 /// The time for which another attempt would only fail in the same way.

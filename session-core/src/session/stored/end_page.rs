@@ -38,10 +38,10 @@ impl Sessions {
     /// The store's failure: calling again is safe.
     #[doc(hidden)]
     pub async fn end_page(&self, page: Page) -> Result<usize, StoreError> {
-        let mut sessions = self.with_linked(page).await;
-        let ids: Vec<_> = sessions.keys().copied().collect();
+        let mut records = self.with_linked(page).await;
+        let ids: Vec<_> = records.keys().copied().collect();
         // Metadata stays in `ids`, so it is deleted, but not reported.
-        sessions.retain(|_, record| !record.is_reserved());
+        records.retain(|_, record| !record.is_reserved());
 
         let store = self.store();
         let mut attempts = Attempts::new(store.facts());
@@ -56,7 +56,7 @@ impl Sessions {
         // What has ended is reported even if the rest has failed.
         let mut count = 0;
         for id in ended {
-            if let Some(record) = sessions.remove(&id) {
+            if let Some(record) = records.remove(&id) {
                 self.report_end(EventKind::Destroyed(EndCause::Staff), id, Some(&record));
                 count += 1;
             }
@@ -65,7 +65,7 @@ impl Sessions {
 
         // The rest were probably ended by the first call, whose reply was lost.
         if is_in_doubt {
-            for (id, record) in &sessions {
+            for (id, record) in &records {
                 self.log_probable_end(EndCause::Staff, *id, Some(record));
             }
         }
@@ -99,15 +99,15 @@ impl Sessions {
 
     /// Adds the children and predecessors that can be read. The caller's walk finds the others.
     async fn with_linked(&self, mut found: Page) -> BTreeMap<SessionId, Record> {
-        let mut sessions = BTreeMap::new();
+        let mut records = BTreeMap::new();
         while !found.is_empty() {
             let mut linked = Vec::new();
             for (id, record) in found.drain(..) {
                 linked.extend(children_of(&record));
                 linked.extend(record.predecessor());
-                sessions.insert(id, record);
+                records.insert(id, record);
             }
-            linked.retain(|id| !sessions.contains_key(id));
+            linked.retain(|id| !records.contains_key(id));
 
             for ids in linked.chunks(CONCURRENCY) {
                 let loaded = join_all(ids.iter().map(|id| self.find_unchecked(*id))).await;
@@ -115,6 +115,6 @@ impl Sessions {
                 found.extend(loaded.filter_map(|(id, record)| Some((*id, record.ok()??))));
             }
         }
-        sessions
+        records
     }
 }

@@ -92,8 +92,9 @@ impl Credential {
                 }
                 Ok(_) => Answer::SignedOut,
             },
-            Self::Token(_, number) => match session.rotate(*number, REPEATS).await {
+            Self::Token(_, number) => match session.exchange_number(*number, REPEATS).await {
                 Ok(next) => {
+                    session.start_window(*number).await;
                     *number = next;
                     Answer::Served
                 }

@@ -86,7 +86,7 @@ impl SessionHandle {
     }
 
     /// Returns the subject as already loaded. It does not call `authenticate`.
-    pub(super) fn loaded_subject(&self) -> Option<String> {
+    pub(crate) fn loaded_subject(&self) -> Option<String> {
         self.state(|state| state.subject().map(str::to_owned))
     }
 

@@ -50,11 +50,7 @@ impl SessionHandle {
             }
         };
 
-        self.state(|state| {
-            if state.users.by_id.is_empty() {
-                state.users.ahead_of = Some((live.id, live.record.revision()));
-            }
-        });
+        self.state(|state| state.users.begin_ahead_of(live.id, &live.record));
 
         if let Some(actor) = live.actor() {
             self.user_in_this_task(actor).await?;

@@ -1,5 +1,5 @@
-//! The current user, who is checked against the session when a request first asks who is signed in
-//! or uses an entry.
+//! The check of a session against its user, when a request first asks who is signed in or uses an
+//! entry.
 //!
 //! | the hook (`Users::load`) finds | the session |
 //! |---|---|
@@ -16,24 +16,22 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 
-use super::hook::{LoadIn, database_error, refuse_in_hook};
+use super::hook::{LoadIn, refuse_in_hook};
+use super::loaded::{Checked, MAX_AGE_AT_FIRST_USE};
 use super::stamp::Stamp;
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::session::error::SessionError;
 use crate::session::observe::event::EndCause;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::loaded_users::{Checked, MAX_AGE_AT_FIRST_USE};
 use crate::session::request::state::State;
+use crate::session::sessions::Sessions;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
 use crate::session::stored::reserved::STAMP;
 use crate::session::stored::retry;
 use crate::session::users::{BoxError, Digest, User};
-use crate::store::{Change, Freshness, LoadOutcome, Record, wait};
-
-/// The time that an application has for storing a new password.
-const LONGEST_CHANGE: Duration = Duration::from_secs(30);
+use crate::store::{Change, Freshness, LoadOutcome, Record};
 
 /// Checks the usual session without waiting: its user was loaded ahead, and has its stamp. Returns
 /// `true` if nothing is left to check. Like every shortcut, it refuses nothing.
@@ -44,7 +42,7 @@ fn passes_now(state: &mut State) -> bool {
     state.users.forget_if_older_than(MAX_AGE_AT_FIRST_USE);
 
     // An earlier result stands, and a child session has its stamp in its parent.
-    let is_plain = |live: &&Live| state.users.checked.is_none() && live.link.is_none();
+    let is_plain = |live: &&Live| state.users.checked().is_none() && live.link.is_none();
     let Some(live) = state.live().filter(is_plain) else {
         return false;
     };
@@ -58,142 +56,7 @@ fn passes_now(state: &mut State) -> bool {
     }
 }
 
-/// # The current user
 impl SessionHandle {
-    /// Returns the signed-in user, as [`Users::load`](crate::Users::load) returned them for this
-    /// request. During an [impersonation](Self::act_as), it is the impersonated user.
-    ///
-    /// In a socket or a stream, it returns `None` within a second of a sign-out, and within a
-    /// minute of a ban or a new password. An outage changes nothing.
-    ///
-    /// ```
-    /// # use test_example::User;
-    /// # test_example::alice(async |session| {
-    /// let user: User = session.user().await?.ok_or("nobody is signed in")?;
-    /// assert_eq!(user.name, "alice");
-    /// # Ok(()) });
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// [`SessionError::Usage`] if `U` is not the type of the application's users; otherwise as
-    /// [`SessionHandle::identity`].
-    #[doc(alias = "current_user")]
-    pub async fn user<U: Clone + 'static>(&self) -> Result<Option<U>, SessionError> {
-        self.sessions().require_users::<U>()?;
-        self.authenticate().await?;
-        self.current_user()
-            .await?
-            .map(|user| user.row())
-            .transpose()
-    }
-
-    /// Changes the stamp of the signed-in user, usually the password, and keeps them signed in
-    /// here. All their other sessions end, and so do copies of this cookie. For a client with
-    /// tokens, call `Tokens::change_password` of `session-token`, which replaces those as well.
-    /// A [web view](Self::open_web_view) cannot replace them, so it is signed out with its app.
-    ///
-    /// `save` writes to your database, within 30 s, and returns the changed user. Ask for the old
-    /// password first, or require a recent sign-in: a thief with the cookie can call this, too.
-    /// The user is checked once more before `save` runs. Let it update the row only if that still
-    /// has the old hash, so that it cannot undo a reset in the very last moment.
-    ///
-    /// ```
-    /// # test_example::alice(async |session| {
-    /// # let db = test_example::Db::default();
-    /// # let hash = "$argon2id$…";
-    /// session.change_password(db.set_password_hash("alice", hash)).await?;
-    /// # Ok(()) });
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// [`SessionError::Users`] with the error of `save`; otherwise as
-    /// [`SessionHandle::sign_out_others`]. If the store fails after `save`, the password has
-    /// changed, and the user may have to sign in again.
-    #[doc(alias = "update_session_auth_hash")]
-    pub async fn change_password<U: 'static, E: Into<BoxError>>(
-        &self,
-        save: impl Future<Output = Result<U, E>>,
-    ) -> Result<(), SessionError> {
-        let before = self.user_before_change::<U>().await?;
-        let (subject, live) = self.signed_in_as_self()?;
-        self.refuse_access_token()?;
-
-        // Copies of the cookie are revoked first, so that none of them outlives the old password.
-        self.run_uncancellable(|session| async move { session.renew_with(Change::new()).await })
-            .await?;
-        let after = self.save_password(before, save).await?;
-
-        self.run_uncancellable(move |session| async move {
-            // A web view cannot replace the tokens of its app, so they end with the old password.
-            if live.link.is_some() {
-                let revoke = || async { Ok(session.sessions().revoke(&subject, None).await?) };
-                retry::once_more(revoke).await?;
-                session.state(State::mark_signed_out);
-                return Ok(());
-            }
-
-            let stamp = session.take_changed_user(&subject, after);
-            retry::once_more(|| session.replace_stamp(live.device_id(), &stamp)).await?;
-            retry::once_more(|| session.plan_and_end_others(&subject, &live)).await?;
-            Ok(())
-        })
-        .await
-    }
-
-    /// Returns the signed-in user as they are now, before a change of their password.
-    pub(super) async fn user_before_change<U: 'static>(&self) -> Result<User, SessionError> {
-        self.sessions().require_users::<U>()?;
-        self.refuse_prefetch()?;
-        self.reauthenticate().await?;
-        self.signed_in_as_self()?;
-        let user = self
-            .current_user()
-            .await?
-            .ok_or(SessionError::NotSignedIn)?;
-
-        self.finish_request();
-        Ok(user)
-    }
-
-    /// Runs `save`, and returns the changed user. The session ends soon unless it takes their
-    /// stamp.
-    pub(super) async fn save_password<U: 'static, E: Into<BoxError>>(
-        &self,
-        before: User,
-        save: impl Future<Output = Result<U, E>>,
-    ) -> Result<User, SessionError> {
-        let sessions = self.sessions();
-        let (_, live) = self.signed_in_as_self()?;
-        let owner = live.device_id();
-
-        // Announced first, so that a concurrent request does not end the session for its new stamp.
-        let changing = Stamp::changing(before.digest, sessions.now() + LONGEST_CHANGE);
-        self.run_uncancellable(move |session| async move {
-            session.replace_stamp(owner, &changing).await
-        })
-        .await?;
-
-        let after = match save.await {
-            Ok(row) => sessions.user_from_row(&row)?,
-            Err(error) => return Err(database_error(error.into())),
-        };
-        if after.id != before.id {
-            let detail = "`change_password` only applies to the signed-in user, but a different \
-                user was saved";
-            return Err(SessionError::Usage { detail });
-        }
-        Ok(after)
-    }
-
-    /// Shows the rest of the request the changed user, and returns their stamp.
-    pub(super) fn take_changed_user(&self, subject: &Subject, user: User) -> Stamp {
-        let stamp = Stamp::new(user.digest.clone());
-        self.state(|state| state.users.insert(subject, Ok(Some(user))));
-        stamp
-    }
-
     /// Loads the session, and checks its owner and any impersonated user against the application's
     /// users, if there is a hook. Whatever depends on who is signed in, or uses the entries, calls
     /// this instead of `load`.
@@ -228,7 +91,7 @@ impl SessionHandle {
 
     /// Checks the session's users, unless this request already has the result for this session.
     async fn check_once(self) -> Result<(), SessionError> {
-        let (live, known) = self.state(|state| (state.live().cloned(), state.users.checked));
+        let (live, known) = self.state(|state| (state.live().cloned(), state.users.checked()));
         let Some(live) = live.filter(|live| live.subject().is_some()) else {
             return Ok(());
         };
@@ -263,12 +126,11 @@ impl SessionHandle {
         // A user who was loaded before the record must not be compared with it: the session may
         // have changed the password in between.
         let is_due = self.state(|state| {
-            let loaded_at = state.users.loaded_at;
-            let is_old = loaded_at.is_none_or(|at| wait::now() - at >= interval);
+            let is_old = state.users.age().is_none_or(|age| age >= interval);
             // A user who was only loaded ahead has yet to be judged.
             let is_due = is_old || state.needs_user_check();
             if is_due {
-                state.users.by_id.clear();
+                state.users.clear();
             }
             is_due
         });
@@ -290,7 +152,7 @@ impl SessionHandle {
     }
 
     /// Checks the owner of a session, and the user whom the owner impersonates.
-    pub(super) async fn check_users(
+    pub(crate) async fn check_users(
         &self,
         live: &Live,
         task: LoadIn,
@@ -350,10 +212,11 @@ impl SessionHandle {
                     .await
             }
             None => {
-                // The session takes its first stamp. If that fails, the next request tries again.
-                let unchanged = Change::new().guarded_by(record.revision());
+                // If this fails, the next request tries again.
                 let stamp = Stamp::new(user.digest);
-                let _ = self.set_stamp(id, record, unchanged, &stamp).await;
+                if let Ok(record) = self.sessions().set_first_stamp(id, record, &stamp).await {
+                    self.state(|state| state.refresh_unless_revoked(id, &record));
+                }
                 Ok(Checked::Valid)
             }
         }
@@ -378,7 +241,7 @@ impl SessionHandle {
 
         // If it has, that may also have been after the user was loaded.
         if latest != before_user && latest.as_ref() != Some(&user.digest) {
-            self.state(|state| state.users.by_id.remove(owner));
+            self.forget_user(owner);
             user = match self.user_in(task, owner).await? {
                 Some(user) => user,
                 None => return self.end_invalid(id, &record, EndCause::UserGone).await,
@@ -413,65 +276,18 @@ impl SessionHandle {
         self.sessions().finish_write(end.boxed()).await?;
         Ok(Checked::Ended)
     }
+}
 
-    /// Returns the user of an authenticated session; `None` if there is no user, or no hook.
-    pub(crate) async fn current_user(&self) -> Result<Option<User>, SessionError> {
-        match (self.signed_in(), &self.sessions().shared.users) {
-            (Ok((subject, _)), Some(_)) => self.user_of(&subject).await,
-            _ => Ok(None),
-        }
-    }
-
-    /// Calls the hook, unless this request has done so for this user.
-    pub(crate) async fn user_of(&self, id: &Subject) -> Result<Option<User>, SessionError> {
-        self.user_in(LoadIn::CallersTask, id).await
-    }
-
-    pub(super) async fn user_in(
-        &self,
-        task: LoadIn,
-        id: &Subject,
-    ) -> Result<Option<User>, SessionError> {
-        self.known_user_or(id, self.sessions().load_user(id, task))
-            .await
-    }
-
-    pub(super) async fn known_user_or(
-        &self,
-        id: &Subject,
-        load: impl Future<Output = Result<Option<User>, SessionError>>,
-    ) -> Result<Option<User>, SessionError> {
-        if let Some(known) = self.state(|state| state.users.get(id.as_str()).cloned()) {
-            return known;
-        }
-
-        let loaded = load.await;
-        self.state(|state| {
-            state.users.insert(id, loaded.clone());
-            state.users.loaded_at = Some(wait::now());
-        });
-        loaded
-    }
-
-    /// Stores `stamp` in the session `id`, whatever stamp it has now.
-    async fn replace_stamp(&self, id: SessionId, stamp: &Stamp) -> Result<(), SessionError> {
-        match self.sessions().load_unchecked(id).await? {
-            LoadOutcome::Live(record) => self.set_stamp(id, &record, Change::new(), stamp).await,
-            LoadOutcome::Ended(_) | LoadOutcome::Absent => Err(SessionError::Ended),
-        }
-    }
-
-    /// Stores `stamp` as part of `change`. `seen` is the caller's copy of the record.
-    async fn set_stamp(
+impl Sessions {
+    /// Binds a session that has no stamp yet. This is part of letting a request in, so it does not
+    /// wait for an operation, which may itself be waiting for the check.
+    async fn set_first_stamp(
         &self,
         id: SessionId,
         seen: &Record,
-        change: Change,
         stamp: &Stamp,
-    ) -> Result<(), SessionError> {
-        let change = change.set_reserved(STAMP, stamp)?;
-        let record = retry::apply_or_fail(self.sessions(), id, &change, seen).await?;
-        self.state(|state| state.refresh_unless_revoked(id, &record));
-        Ok(())
+    ) -> Result<Record, SessionError> {
+        let change = Change::new().guarded_by(seen.revision());
+        retry::apply_or_fail(self, id, &change.set_reserved(STAMP, stamp)?, seen).await
     }
 }

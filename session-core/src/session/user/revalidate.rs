@@ -6,12 +6,11 @@
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use tokio::time::Instant;
 
 use super::hook::LoadIn;
+use super::loaded::Checked;
 use crate::session::presented::Presented;
 use crate::session::request::handle::SessionHandle;
-use crate::session::request::loaded_users::Checked;
 use crate::session::request::watch::POLL_INTERVAL;
 use crate::session::stored::live::Live;
 use crate::session::stored::read::Loaded;
@@ -48,7 +47,7 @@ impl SessionHandle {
         self.state(|state| {
             state.watch.validated_at = Some(wait::now());
             // A request keeps a failure of the hook until it ends. A socket has to try again.
-            state.users.by_id.retain(|_, loaded| loaded.is_ok());
+            state.users.forget_failures();
 
             // A clone of this handle may have revoked the credential, and got the next one.
             if has_ended && state.live().is_some_and(|now| now.secret == live.secret) {
@@ -59,8 +58,8 @@ impl SessionHandle {
 
     /// Returns `true` if the user is due for a check, and is gone or has another stamp.
     async fn has_lost_user(&self, live: &Live) -> bool {
-        let is_old = |loaded_at: Instant| wait::now() - loaded_at >= MAX_USER_AGE;
-        if !self.state(|state| state.users.loaded_at.is_some_and(is_old)) {
+        let age = self.state(|state| state.users.age());
+        if age.is_none_or(|age| age < MAX_USER_AGE) {
             return false;
         }
 
@@ -68,7 +67,7 @@ impl SessionHandle {
         let checker = self.sessions().open(Presented::default());
         let checked = checker.check_users(live, LoadIn::OwnTask).await;
 
-        self.state(|state| state.users.loaded_at = Some(wait::now()));
+        self.state(|state| state.users.note_load());
         checked.is_ok_and(|checked| checked != Checked::Valid)
     }
 }

@@ -26,7 +26,7 @@ impl Stamp {
     }
 
     /// The entry of a session that is changing the password.
-    pub(super) const fn changing(digest: Digest, until: Timestamp) -> Self {
+    pub(crate) const fn changing(digest: Digest, until: Timestamp) -> Self {
         Self {
             digest,
             changing_until: Some(until),
@@ -34,7 +34,7 @@ impl Stamp {
     }
 
     /// Returns the digest that a session is bound to.
-    pub(super) fn digest_of(record: &Record) -> Option<Digest> {
+    pub(crate) fn digest_of(record: &Record) -> Option<Digest> {
         reserved::read::<Self>(record, STAMP).map(|stamp| stamp.digest)
     }
 

@@ -1,4 +1,6 @@
 //! The users that a request has loaded, and the result of checking its session against them.
+//!
+//! Features reach them through `current.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,18 +23,18 @@ pub(crate) const MAX_AGE_AT_FIRST_USE: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub(crate) struct LoadedUsers {
     /// `Ok(None)` if the application has no such user. Boxed, because the map allocates for eleven.
-    pub(crate) by_id: BTreeMap<Subject, Box<Result<Option<User>, SessionError>>>,
+    by_id: BTreeMap<Subject, Box<Result<Option<User>, SessionError>>>,
     /// The time of the last call.
-    pub(crate) loaded_at: Option<Instant>,
+    loaded_at: Option<Instant>,
     /// The session whose users were loaded ahead, with the stamp that it had just before.
-    pub(crate) ahead_of: Option<(SessionId, Revision)>,
+    ahead_of: Option<(SessionId, Revision)>,
     /// The session that was checked against these users, and the result.
-    pub(crate) checked: Option<(SessionId, Checked)>,
+    checked: Option<(SessionId, Checked)>,
 }
 
 impl LoadedUsers {
     /// Forgets the users, and a check that has passed. A refusal holds for the whole request.
-    pub(crate) fn forget(&mut self) {
+    pub(super) fn forget(&mut self) {
         self.by_id.clear();
         self.checked
             .take_if(|(_, checked)| *checked == Checked::Valid);
@@ -40,32 +42,70 @@ impl LoadedUsers {
 
     /// A failure stays. Its handler may have waited all this time for a connection, and would now
     /// hold that while it waits for another.
-    pub(crate) fn forget_if_older_than(&mut self, age: Duration) {
-        let is_old = self.loaded_at.is_some_and(|at| wait::now() - at >= age);
+    pub(super) fn forget_if_older_than(&mut self, age: Duration) {
+        let is_old = self.age().is_some_and(|own| own >= age);
         if is_old && self.by_id.values().all(|loaded| loaded.is_ok()) {
             self.forget();
         }
     }
 
-    pub(crate) fn get(&self, id: &str) -> Option<&Result<Option<User>, SessionError>> {
+    pub(super) fn get(&self, id: &str) -> Option<&Result<Option<User>, SessionError>> {
         self.by_id.get(id).map(Box::as_ref)
     }
 
     /// Returns `true` if a user is certain to be loaded later than the stamp of this record.
-    pub(crate) fn is_newer(&self, user: &Subject, id: SessionId, record: &Record) -> bool {
+    pub(super) fn is_newer(&self, user: &Subject, id: SessionId, record: &Record) -> bool {
         !self.by_id.contains_key(user) || self.ahead_of == Some((id, record.revision()))
     }
 
     /// Follows the session to a newer record with the same stamp, as after a keep-alive.
-    pub(super) fn follow(&mut self, id: SessionId, old: &Record, new: &Record) {
+    pub(crate) fn follow(&mut self, id: SessionId, old: &Record, new: &Record) {
         let is_unjudged = self.checked.is_none() && self.ahead_of == Some((id, old.revision()));
         if is_unjudged && old.get(STAMP) == new.get(STAMP) {
             self.ahead_of = Some((id, new.revision()));
         }
     }
 
-    pub(crate) fn insert(&mut self, id: &Subject, loaded: Result<Option<User>, SessionError>) {
+    pub(super) fn insert(&mut self, id: &Subject, loaded: Result<Option<User>, SessionError>) {
         self.by_id.insert(id.clone(), Box::new(loaded));
+    }
+
+    pub(super) fn remove(&mut self, id: &Subject) {
+        self.by_id.remove(id);
+    }
+
+    /// Forgets the users, but not their check.
+    pub(super) fn clear(&mut self) {
+        self.by_id.clear();
+    }
+
+    pub(super) fn forget_failures(&mut self) {
+        self.by_id.retain(|_, loaded| loaded.is_ok());
+    }
+
+    /// Records that the hook has just been called.
+    pub(super) fn note_load(&mut self) {
+        self.loaded_at = Some(wait::now());
+    }
+
+    /// Returns the time since the last call of the hook, if there was one.
+    pub(super) fn age(&self) -> Option<Duration> {
+        self.loaded_at.map(|at| wait::now() - at)
+    }
+
+    /// Records that the users of this session are about to be loaded, unless some already are.
+    pub(super) fn begin_ahead_of(&mut self, id: SessionId, record: &Record) {
+        if self.by_id.is_empty() {
+            self.ahead_of = Some((id, record.revision()));
+        }
+    }
+
+    pub(crate) const fn checked(&self) -> Option<(SessionId, Checked)> {
+        self.checked
+    }
+
+    pub(crate) const fn set_checked(&mut self, checked: Option<(SessionId, Checked)>) {
+        self.checked = checked;
     }
 }
 
