@@ -136,7 +136,13 @@ impl SessionHandle {
         });
 
         if is_due {
-            return self.check_users(live, LoadIn::OwnTask).await;
+            // The first check decides who gets in.
+            let task = if self.state(|state| state.needs_user_check()) {
+                LoadIn::CallersTask
+            } else {
+                LoadIn::OwnTask
+            };
+            return self.check_users(live, task).await;
         }
 
         // An earlier check may have found that the impersonated user is gone.

@@ -92,7 +92,7 @@ impl Sessions {
 
     /// Calls `Users::load`. `None` if the user is banned or deleted.
     pub(crate) async fn load_user(&self, id: &Subject, task: LoadIn) -> Loaded {
-        self.stop_if_abandoned().await;
+        self.stop_if_abandoned().await?;
 
         match task {
             LoadIn::CallersTask => self.load_user_in_callers_task(id).await,
