@@ -87,9 +87,9 @@ impl Sticky {
             } => set(outlives_browser, max_age),
             CookieAction::Remove => cookie.removal_for(&self.name),
             CookieAction::Keep if names_this_server => None,
-            // It always outlives the browser: if it ended before the session's cookie, the client
-            // would come back to another server. `lasts` is `None` without a committed session.
-            CookieAction::Keep => set(true, commit.lasts?),
+            // It outlives the browser if it may: if it ended before the session's cookie, the
+            // client would reach another server. `lasts` is `None` without a committed session.
+            CookieAction::Keep => set(!cookie.options().lacks_consent(commit), commit.lasts?),
         }
     }
 }

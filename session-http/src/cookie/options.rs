@@ -1,5 +1,7 @@
 //! The choice of a cookie's name and attributes.
 
+use session_core::adapter::Commit;
+
 use super::{InvalidCookie, PreviousCookie, SessionCookie};
 
 /// The requests from other sites that carry the cookie (RFC 6265bis, 5.6.7).
@@ -32,6 +34,11 @@ pub enum CookieLifetime {
     /// Keeps the cookie until the browser is closed, unless the browser restores its tabs. Neither
     /// attribute is set.
     BrowserSession,
+    /// Keeps the cookie as [`CookieLifetime::BrowserSession`] does, unless the sign-in [asked to be
+    /// remembered](session_core::SignIn::remember). A visitor who has consented to nothing then
+    /// gets no persistent cookie.
+    #[doc(alias = "consent", alias = "GDPR", alias = "ePrivacy")]
+    BrowserSessionUnlessRemembered,
 }
 
 /// A cookie's name and attributes, checked by [`CookieOptions::build`].
@@ -224,6 +231,11 @@ impl CookieOptions {
     pub const fn with_lifetime(mut self, lifetime: CookieLifetime) -> Self {
         self.lifetime = lifetime;
         self
+    }
+
+    /// Returns `true` if only "remember me" may outlive the browser, and this session lacks it.
+    pub(crate) fn lacks_consent(&self, commit: &Commit) -> bool {
+        self.lifetime == CookieLifetime::BrowserSessionUnlessRemembered && !commit.is_remembered
     }
 
     /// Adds a form that the cookie had before. That form is still read, and a response that sets

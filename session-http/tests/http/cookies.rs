@@ -1,10 +1,12 @@
 //! How cookies are built, and what `Set-Cookie` says.
 
-use session_core::Timeouts;
-use session_http::{CookieLifetime, CookieOptions, InvalidCookie, SameSite, SessionCookie};
+use session_core::{SessionHandle, SignIn, Timeouts};
+use session_http::{CookieLifetime, CookieOptions, InvalidCookie, SameSite, SessionCookie, Sticky};
 use std::time::Duration;
 
-use crate::world::{World, as_alice, get, own, renew, sign_out, with_token, write};
+use crate::world::{
+    Done, World, as_alice, get, own, read, renew, sign_out, transport, with_token, write,
+};
 
 fn refused(options: CookieOptions) -> InvalidCookie {
     options.build().unwrap_err()
@@ -235,7 +237,7 @@ async fn max_age_ends_with_the_absolute_deadline_and_never_later_than_400_days()
             let ticket = world.sessions.begin_sign_in("bob").await.unwrap();
             let for_ever = Timeouts::new(Duration::MAX).without_idle();
             session
-                .sign_in(session_core::SignIn::new(ticket).timeouts(for_ever))
+                .sign_in(SignIn::new(ticket).timeouts(for_ever))
                 .await
                 .unwrap();
         })
@@ -255,6 +257,47 @@ async fn the_server_ends_a_session_whatever_the_client_keeps() {
         })
         .await;
     assert!(!done.commit.is_signed_in);
+}
+
+#[tokio::test]
+async fn only_remember_me_outlives_the_browser_on_a_site_that_needs_consent() {
+    let lifetime = CookieLifetime::BrowserSessionUnlessRemembered;
+    let cookie = CookieOptions::new().with_lifetime(lifetime).build();
+    let transport = transport().with_cookie(cookie.unwrap());
+    let world = World::with(transport.with_sticky(Sticky::new("b").unwrap()));
+
+    let assert_persistent = |done: &Done, expected: bool| {
+        let mut cookies = done.set_cookies();
+        cookies.retain(|cookie| !cookie.contains("Max-Age=0"));
+        assert_ne!(cookies.len(), 0);
+        for cookie in cookies {
+            assert_eq!(cookie.contains("Max-Age"), expected, "{cookie}");
+        }
+    };
+
+    // A request without the balancer's cookie is given it again.
+    let visitor = world.play(get(), write).await;
+    assert_persistent(&visitor, false);
+    assert_persistent(&world.play(with_token(&visitor.token()), read).await, false);
+    assert_persistent(&world.play(own(), as_alice).await, false);
+
+    let remember = async |session: &SessionHandle| {
+        let ticket = world.sessions.begin_sign_in("bob").await.unwrap();
+        let sign_in = SignIn::new(ticket).remember_if(true);
+        session.sign_in(sign_in).await.unwrap();
+    };
+    let bob = world.play(own(), remember).await;
+    assert_persistent(&bob, true);
+    assert_persistent(&world.play(with_token(&bob.token()), read).await, true);
+    let bob = world.play(with_token(&bob.token()), renew).await;
+    assert_persistent(&bob, true);
+
+    // As in the tutorial, a flash message begins a visitor's session.
+    let leave = async |session: &SessionHandle| {
+        sign_out(session).await;
+        session.flash("You are signed out.").await.unwrap();
+    };
+    assert_persistent(&world.play(with_token(&bob.token()), leave).await, false);
 }
 
 /// SECURITY 16
@@ -318,7 +361,7 @@ async fn the_cookie_of_a_sign_in_ends_with_the_browser_unless_it_asks_to_be_reme
     let sign_in = async |remember: Option<Duration>| {
         let done = world.play(own(), async |session| {
             let ticket = world.sessions.begin_sign_in("alice").await.unwrap();
-            let mut sign_in = session_core::SignIn::new(ticket);
+            let mut sign_in = SignIn::new(ticket);
             if let Some(life) = remember {
                 sign_in = sign_in.remember(life);
             }
