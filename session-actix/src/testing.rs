@@ -38,7 +38,7 @@ use std::rc::Rc;
 
 use actix_web::body::{BoxBody, MessageBody, to_bytes_limited};
 use actix_web::dev::{Service, ServiceFactory, ServiceRequest, ServiceResponse};
-use actix_web::http::header::{COOKIE, HeaderMap};
+use actix_web::http::header::{AUTHORIZATION, COOKIE, HeaderMap};
 use actix_web::http::{Method, StatusCode};
 use actix_web::test::{TestRequest, init_service};
 use actix_web::web::Bytes;
@@ -52,7 +52,7 @@ use crate::head;
 /// An application under test, which is an [`App`]. See [its methods](testing::TestApp).
 pub type TestApp = testing::TestApp<Actix>;
 
-/// A browser with cookies of its own. See [its methods](testing::TestClient).
+/// A browser, or a mobile app. See [its methods](testing::TestClient).
 pub type TestClient = testing::TestClient<Actix>;
 
 /// The application's response. See [its methods](testing::Reply).
@@ -108,6 +108,9 @@ impl Framework for Actix {
     async fn send(self, mut request: TestRequest, sender: Sender) -> http::Response<Self::Body> {
         if let Some(cookies) = sender.cookies {
             request = request.insert_header((COOKIE, cookies.as_bytes()));
+        }
+        if let Some(authorization) = sender.authorization {
+            request = request.insert_header((AUTHORIZATION, authorization.as_bytes()));
         }
         if let Some(peer) = sender.peer {
             request = request.peer_addr(peer);

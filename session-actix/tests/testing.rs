@@ -11,6 +11,7 @@ use actix_web::web::{self, Json, Redirect};
 use actix_web::{App, HttpRequest, HttpResponse, test as async_test};
 use cases::{COOKIES, Echo};
 use session_actix::testing::{TestApp, TestClient};
+use session_actix::tokens::{self, Bearer};
 use session_actix::{
     Error, RecentlySignedIn, Session, SessionMiddleware, SignIn, SignInQuery, SignedIn, Site,
     require_sign_in,
@@ -33,6 +34,22 @@ fn start(store: MemoryStore) -> TestApp {
             .route("/panic", web::get().to(fail))
             .route("/cart", web::get().to(async || "empty"))
             .wrap(SessionMiddleware::for_site(sessions, &site))
+    })
+}
+
+fn with_tokens(store: MemoryStore) -> TestApp {
+    let site = Site::new("https://app.test").unwrap();
+    let orders = async |phone: Bearer| phone.subject().to_string();
+
+    TestApp::new(store, |sessions| {
+        let tokens = cases::tokens(&sessions);
+        App::new()
+            .route("/orders", web::get().to(orders))
+            .route("/token", web::post().to(tokens::refresh))
+            .route("/team", web::get().to(team))
+            .route("/cookies", web::get().to(cookies))
+            .route("/echo", web::to(echo))
+            .wrap(SessionMiddleware::for_site(sessions, &site).with_tokens(tokens))
     })
 }
 

@@ -35,7 +35,7 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::ConnectInfo;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use http::header::{COOKIE, HeaderMap};
+use http::header::{AUTHORIZATION, COOKIE, HeaderMap};
 use http::{Method, Request, Response, StatusCode};
 use session_http::testing::{self, Framework, MAX_BODY, Sender, Serve};
 use tower_service::Service;
@@ -43,7 +43,7 @@ use tower_service::Service;
 /// An application under test, which is a [`Router`]. See [its methods](testing::TestApp).
 pub type TestApp = testing::TestApp<Axum>;
 
-/// A browser with cookies of its own. See [its methods](testing::TestClient).
+/// A browser, or a mobile app. See [its methods](testing::TestClient).
 pub type TestClient = testing::TestClient<Axum>;
 
 /// The application's response. See [its methods](testing::Reply).
@@ -69,6 +69,9 @@ impl Framework for Axum {
     async fn send(mut self, mut request: Request<Body>, sender: Sender) -> Response<Self::Body> {
         if let Some(cookies) = sender.cookies {
             request.headers_mut().insert(COOKIE, cookies);
+        }
+        if let Some(authorization) = sender.authorization {
+            request.headers_mut().insert(AUTHORIZATION, authorization);
         }
         if let Some(peer) = sender.peer {
             request.extensions_mut().insert(ConnectInfo(peer));

@@ -10,16 +10,22 @@
 //! | any method, `/echo` | an [`Echo`] as JSON |
 //! | `GET /panic` | panics |
 //! | `GET /cart` | any text |
+//!
+//! `with_tokens` has `/team`, `/cookies` and `/echo`, and [`tokens`]. Its `/orders` takes `Bearer`,
+//! and `POST /token` refreshes.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use session_core::ManualClock;
+use session_core::{ManualClock, Sessions};
+use session_token::{Secret, Tokens};
 use store_memory::MemoryStore;
 
-use super::{Method, StatusCode, TestClient, async_test, bare_get, start, without_sessions};
+use super::{
+    Method, StatusCode, TestClient, async_test, bare_get, start, with_tokens, without_sessions,
+};
 
 pub(super) const COOKIES: [&str; 4] = [
     "brief=1; Max-Age=60",
@@ -41,6 +47,12 @@ impl Echo {
     fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", String::as_str)
     }
+}
+
+pub(super) fn tokens(sessions: &Sessions) -> Tokens {
+    let secret = Secret::parse("b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c");
+    let tokens = Tokens::builder(sessions.clone(), "https://app.test", secret.unwrap());
+    tokens.build().unwrap()
 }
 
 async fn cookies_of(client: &TestClient) -> String {
@@ -135,6 +147,52 @@ async fn a_form_and_json_arrive_with_their_types_and_the_address() {
 async fn a_request_of_the_framework_gets_the_cookies() {
     let alice = start(MemoryStore::new()).signed_in("alice").await;
     assert_eq!(alice.request(bare_get("/orders")).await.text(), "alice");
+}
+
+#[async_test]
+async fn a_mobile_app_is_signed_in_until_its_access_token_expires_or_its_session_ends() {
+    let clock = ManualClock::default();
+    let app = with_tokens(MemoryStore::builder().clock(clock.clone()).build());
+    let phone = app.bearer("alice").await.with("team", &7).await;
+    assert_eq!(phone.get("/orders").await.text(), "alice");
+    assert_eq!(phone.request(bare_get("/orders")).await.text(), "alice");
+    assert_eq!(phone.get("/team").await.json::<u32>(), 7);
+
+    let bob = app.bearer("bob").await;
+    app.sessions().sign_out_user("bob").await.unwrap();
+    assert_eq!(bob.get("/orders").await.status(), 401);
+
+    clock.advance(Duration::from_mins(15));
+    assert_eq!(phone.get("/orders").await.status(), 401);
+    let form = [
+        ("grant_type", "refresh_token"),
+        ("refresh_token", phone.refresh_token()),
+    ];
+    assert_eq!(phone.post("/token", &form).await.status(), 200);
+}
+
+#[async_test]
+async fn a_mobile_app_has_its_settings_and_sends_nothing_of_a_browser() {
+    let app = with_tokens(MemoryStore::new());
+    let phone = app.bearer_with(1, |sign_in| sign_in.label("device", "phone"));
+    let phone = phone.await;
+    let devices = app.sessions().devices_of(1).await.unwrap();
+    assert_eq!(
+        devices.first().unwrap().labels.get("device").unwrap(),
+        "phone"
+    );
+
+    phone.get("/cookies").await;
+    let echo: Echo = phone.post("/echo", &()).await.json();
+    for name in ["cookie", "origin", "referer", "sec-fetch-mode"] {
+        assert_eq!(echo.header(name), "", "{name}");
+    }
+}
+
+#[async_test]
+#[should_panic = "with_tokens"]
+async fn a_mobile_app_without_tokens_says_what_is_missing() {
+    start(MemoryStore::new()).bearer("alice").await;
 }
 
 /// In actix-web, this response is an `Err` of the service.

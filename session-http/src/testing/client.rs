@@ -1,4 +1,4 @@
-//! A browser, as an application under test sees it.
+//! A browser or a mobile app, as an application under test sees it.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
@@ -9,6 +9,7 @@ use http::{Method, Request, Response, StatusCode};
 use serde::Serialize;
 use session_core::adapter::Named;
 use session_core::{JsonText, Sessions};
+use session_token::TokenResponse;
 
 use super::jar::Jar;
 use super::{Framework, Reply, Sender, Setup};
@@ -16,7 +17,8 @@ use super::{Framework, Reply, Sender, Setup};
 /// The host that the clients request, over HTTPS.
 const AUTHORITY: &str = "app.test";
 
-/// A browser with cookies of its own. It follows no redirect: see [`Reply::location`].
+/// A browser with cookies of its own, or [a mobile app](super::TestApp::bearer) with an access
+/// token. It follows no redirect: see [`Reply::location`].
 #[derive(Debug)]
 pub struct TestClient<F> {
     app: F,
@@ -25,6 +27,8 @@ pub struct TestClient<F> {
     jar: Mutex<Jar>,
     /// The path of the page that is open.
     page: Mutex<String>,
+    /// `None` for a browser.
+    tokens: Option<TokenResponse>,
 }
 
 impl<F: Framework> TestClient<F> {
@@ -35,7 +39,27 @@ impl<F: Framework> TestClient<F> {
             address: None,
             jar: Mutex::default(),
             page: Mutex::new("/".to_owned()),
+            tokens: None,
         }
+    }
+
+    /// Turns this browser into a mobile app.
+    pub(super) fn with_tokens(mut self, tokens: TokenResponse) -> Self {
+        self.tokens = Some(tokens);
+        self
+    }
+
+    /// Returns a mobile app's refresh token, for the routes that take it.
+    ///
+    /// # Panics
+    ///
+    /// If this is a browser.
+    #[must_use]
+    pub fn refresh_token(&self) -> &str {
+        self.tokens
+            .as_ref()
+            .and_then(|tokens| tokens.refresh_token.as_deref())
+            .expect("the client should come from `TestApp::bearer`")
     }
 
     /// Gives this browser an IP address, such as `[192, 0, 2, 1]`. Browsers without one share their
@@ -54,7 +78,7 @@ impl<F: Framework> TestClient<F> {
     pub async fn with<T: Serialize>(self, key: impl Named<T>, value: &T) -> Self {
         let name = key.name().to_owned();
         let value = JsonText::encode(value).expect("the value should serialize to JSON");
-        let setup = Setup::new(move |session| {
+        let setup = Setup::new(move |session, _| {
             let name = name.clone();
             let value = value.clone();
             async move { session.insert_text(&name, value).await }
@@ -98,7 +122,7 @@ impl<F: Framework> TestClient<F> {
         self.request(F::request(request)).await
     }
 
-    /// Sends any other request, with this browser's cookies.
+    /// Sends any other request, with this client's cookies or access token.
     pub async fn request(&self, request: F::Request) -> Reply<F> {
         Reply::new(self.send(request, None).await)
     }
@@ -121,6 +145,10 @@ impl<F: Framework> TestClient<F> {
 
     /// Sends a request whose response the browser shows, unless it is a redirect.
     async fn navigate(&self, mut request: Request<Bytes>) -> Reply<F> {
+        if self.tokens.is_some() {
+            return self.request(F::request(request)).await;
+        }
+
         let headers = request.headers_mut();
         headers.insert("sec-fetch-mode", HeaderValue::from_static("navigate"));
         headers.insert("sec-fetch-dest", HeaderValue::from_static("document"));
@@ -135,8 +163,13 @@ impl<F: Framework> TestClient<F> {
     }
 
     async fn send(&self, request: F::Request, setup: Option<Setup>) -> Response<Bytes> {
+        let cookies = self.jar().header(self.sessions.now());
+        let authorization = self.tokens.as_ref().map(|tokens| {
+            HeaderValue::try_from(format!("Bearer {}", tokens.access_token)).expect("a JWT")
+        });
         let sender = Sender {
-            cookies: self.jar().header(self.sessions.now()),
+            cookies: cookies.filter(|_| authorization.is_none()),
+            authorization,
             peer: self.address.map(|address| SocketAddr::new(address, 0)),
             setup,
         };
@@ -147,20 +180,23 @@ impl<F: Framework> TestClient<F> {
         Response::from_parts(head, body.await)
     }
 
-    /// A request as a script of the open page makes it.
+    /// A request as a script of the open page makes it, or a mobile app, which has no pages.
     fn made_by_page(&self, method: Method, path: &str, body: Bytes) -> Request<Bytes> {
-        let origin = format!("https://{AUTHORITY}");
         let mut request = Request::builder()
             .uri(path)
             .header(HOST, AUTHORITY)
-            .header(ACCEPT, "*/*")
-            .header(REFERER, format!("{origin}{}", self.page()))
-            .header("sec-fetch-site", "same-origin")
-            .header("sec-fetch-mode", "cors")
-            .header("sec-fetch-dest", "empty");
+            .header(ACCEPT, "*/*");
 
-        if !method.is_safe() {
-            request = request.header(ORIGIN, origin);
+        if self.tokens.is_none() {
+            let origin = format!("https://{AUTHORITY}");
+            request = request
+                .header(REFERER, format!("{origin}{}", self.page()))
+                .header("sec-fetch-site", "same-origin")
+                .header("sec-fetch-mode", "cors")
+                .header("sec-fetch-dest", "empty");
+            if !method.is_safe() {
+                request = request.header(ORIGIN, origin);
+            }
         }
         request.method(method).body(body).expect("a path")
     }

@@ -51,6 +51,8 @@ pub trait Serve<App>: Framework {
 pub struct Sender {
     /// The header `Cookie`, which replaces the request's own.
     pub cookies: Option<HeaderValue>,
+    /// The header `Authorization`, which replaces the request's own.
+    pub authorization: Option<HeaderValue>,
     /// The address from which the request comes.
     pub peer: Option<SocketAddr>,
     /// An extension for the request, which the adapter's middleware has to [run](Setup::run).

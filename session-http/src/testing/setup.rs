@@ -6,20 +6,30 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use http::{Response, StatusCode};
 use session_core::{SessionError, SessionHandle};
+use session_token::Tokens;
+
+use crate::Exchange;
 
 /// Work on a [`TestClient`](super::TestClient)'s session, which the middleware does instead of
 /// calling a handler. It is an extension of the request, so no client on the network can send it.
 #[derive(Clone)]
 pub struct Setup(Arc<Work>);
 
-type Work = dyn Fn(SessionHandle) -> BoxFuture<'static, Result<(), SessionError>> + Send + Sync;
+/// It gets the request's session, and the tokens of the middleware.
+type Work = dyn Fn(SessionHandle, Option<Tokens>) -> BoxFuture<'static, Result<(), SessionError>>
+    + Send
+    + Sync;
 
 impl Setup {
-    pub(super) fn new<F>(work: impl Fn(SessionHandle) -> F + Send + Sync + 'static) -> Self
+    pub(super) fn new<F>(
+        work: impl Fn(SessionHandle, Option<Tokens>) -> F + Send + Sync + 'static,
+    ) -> Self
     where
         F: Future<Output = Result<(), SessionError>> + Send + 'static,
     {
-        Self(Arc::new(move |session| Box::pin(work(session))))
+        Self(Arc::new(move |session, tokens| {
+            Box::pin(work(session, tokens))
+        }))
     }
 
     /// Does the work, and returns the response with which to commit the session.
@@ -27,8 +37,12 @@ impl Setup {
     /// # Panics
     ///
     /// If the session refuses it.
-    pub async fn run<B: Default>(&self, session: &SessionHandle) -> Response<B> {
-        self.0(session.clone())
+    pub async fn run<B: Default>(
+        &self,
+        exchange: &Exchange<'_>,
+        session: &SessionHandle,
+    ) -> Response<B> {
+        self.0(session.clone(), exchange.tokens().cloned())
             .await
             .expect("the store should work, and `Users::load` should find the user");
 
