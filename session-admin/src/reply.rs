@@ -31,9 +31,9 @@ pub(crate) enum Reply {
     Failed(Failure),
 }
 
-/// A session, without its secrets.
+/// A session, without its secrets. In JSON, it is one line of `sessions export`.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct SessionView {
+pub struct SessionView {
     pub(crate) id: SessionId,
     /// The user who is signed in; `None` for a visitor.
     pub(crate) user: Option<String>,

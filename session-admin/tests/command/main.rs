@@ -7,6 +7,7 @@ mod application;
 mod encryption;
 mod end_all;
 mod errors;
+mod export;
 mod large_stores;
 mod stores;
 mod support;
