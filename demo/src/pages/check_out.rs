@@ -11,7 +11,7 @@ use super::redirect::{Destination, to};
 use crate::app::App;
 use crate::body::Form;
 use crate::problem::Problem;
-use crate::shop::{self, CART, Cart};
+use crate::shop::{self, Cart};
 
 #[derive(Deserialize)]
 pub(crate) struct Order {
@@ -37,22 +37,22 @@ pub(super) async fn place_order(
     session: &SessionHandle,
     reviewed: Option<String>,
 ) -> Result<Destination, Problem> {
-    // Another tab may have changed the cart since this one showed it. A shop that charges money
-    // compares the cart that it has taken, and puts it back if that differs.
-    if let Some(reviewed) = reviewed
-        && let Some(cart) = session.get(CART).await?
-        && summary(&cart) != reviewed
-    {
-        return Ok(to("/", Notice::CartChanged));
-    }
-
-    // Not `remove`, which would give the cart to each of several simultaneous requests.
-    let cart = session.take(CART).await?.unwrap_or_default();
+    let cart = shop::current_cart(session).await?;
     if shop::lines(&cart).next().is_none() {
         return Ok(to("/", Notice::NothingToOrder));
     }
 
-    Ok(to("/", Notice::Ordered))
+    // Another tab may have changed the cart since this one showed it.
+    if reviewed.is_some_and(|reviewed| summary(&cart) != reviewed) {
+        return Ok(to("/", Notice::CartChanged));
+    }
+
+    // The cart stays, so a failure loses nothing. The next page removes what was ordered.
+    if shop::save_order(session, &cart).await? {
+        Ok(to("/", Notice::Ordered))
+    } else {
+        Ok(to("/", Notice::NothingToOrder))
+    }
 }
 
 /// Renders the hidden field with which a form names the cart that its page shows.

@@ -18,7 +18,7 @@ use crate::app::App;
 use crate::body::Form;
 use crate::credentials;
 use crate::problem::{Kind, Problem};
-use crate::shop::{self, CART};
+use crate::shop;
 use crate::users::{self, User};
 
 #[derive(Deserialize)]
@@ -83,7 +83,7 @@ pub(super) async fn page(
     was_wrong: bool,
 ) -> Result<Html, Problem> {
     let visitor = Visitor::of(session).await?;
-    let cart = session.get(CART).await?.unwrap_or_default();
+    let cart = shop::current_cart(session).await?;
 
     let body = html! {
         section.card {

@@ -34,7 +34,7 @@ pub(crate) async fn home(
     }
 
     let visits = session.get(VISITS).await?.unwrap_or(0);
-    let cart = session.get(CART).await?.unwrap_or_default();
+    let cart = shop::current_cart(&session).await?;
     let visitor = Visitor::of(&session).await?;
 
     let body = html! {
@@ -185,6 +185,9 @@ pub(crate) async fn change_cart(
         }
         cart
     };
+
+    // A page that is still open may show packs that have been ordered since.
+    shop::current_cart(&session).await?;
     session.update(CART, change).await?;
     Ok(Redirect::to("/#cart-title"))
 }

@@ -98,7 +98,7 @@ impl Notice {
             Self::SignedOutEverywhere => "You are signed out everywhere.",
             Self::DeviceSignedOut => "That device is signed out.",
             Self::DeviceGone => "That device was signed out already.",
-            Self::Ordered => "Thank you! Your order is on its way to nowhere; the cart is empty.",
+            Self::Ordered => "Thank you! Your order is on its way to nowhere.",
             Self::NothingToOrder => {
                 "Your cart is empty. If you clicked twice, the first click placed your order."
             }

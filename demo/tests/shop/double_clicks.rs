@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use reqwest::Response;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::support::{Client, Server};
 
@@ -61,7 +61,7 @@ pub(crate) async fn other_forms_count_once(browser: &Browser) {
     // Only in the cart does every click count.
     client.submit("/cart", ADD_ASSAM).await;
     click(browser, "/cart", ADD_ASSAM).await;
-    assert_eq!(client.entry("cart").await, json!({"assam": CLICKS + 1}));
+    assert_eq!(client.cart().await, json!({"assam": CLICKS + 1}));
 
     client.sign_in("bob").await;
     let success = "All your other devices are signed out";
@@ -128,5 +128,5 @@ async fn a_cart_that_was_emptied_is_not_ordered() {
     let response = client.submit("/check-out", "").await;
     assert_eq!(response.headers()["location"], "/");
     assert!(client.text("/").await.contains(NOTHING_TO_ORDER));
-    assert_eq!(client.entry("cart").await, Value::Null);
+    assert_eq!(client.cart().await, json!({}));
 }

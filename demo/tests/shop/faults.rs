@@ -48,6 +48,28 @@ async fn while_the_store_is_unavailable_only_routes_without_a_session_work() {
     assert_eq!(client.entry("n").await, 7);
 }
 
+#[tokio::test]
+async fn a_failed_checkout_loses_no_cart_and_is_ordered_once() {
+    let server = Server::lab();
+    for kind in ["unavailable", "unknown", "full"] {
+        let client = server.signed_in("alice").await;
+        client.submit("/cart", "action=add&tea=assam").await;
+
+        inject(&client, kind, 60_000).await;
+        let failed = client.submit("/check-out", "").await;
+        assert!(failed.status().is_server_error(), "{kind}: {failed:?}");
+        inject(&client, kind, 0).await;
+        assert_eq!(client.cart().await, json!({"assam": 1}), "{kind}");
+
+        // The buyer sends it again, and never sees the next page.
+        client.submit("/check-out", "").await;
+        client.submit("/cart", "action=add&tea=sencha").await;
+        assert_eq!(client.cart().await, json!({"sencha": 1}), "{kind}");
+        let orders = client.entry("orders").await;
+        assert_eq!(orders.as_array().unwrap().len(), 1, "{kind}");
+    }
+}
+
 /// SECURITY 42: the store fails after the session is loaded, and before the commit.
 #[tokio::test]
 async fn a_failing_store_is_neither_success_nor_a_new_session() {

@@ -1,7 +1,7 @@
 //! The pages in a browser without scripts.
 
 use reqwest::{Method, Response, StatusCode};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::support::{Client, HTML, Server, eventually, now_ms, set_cookies};
 
@@ -46,7 +46,7 @@ async fn a_visitor_shops_signs_in_orders_and_signs_out() {
     let shop = send(&client, "/cart", "action=add&tea=assam").await;
     assert!(shop.contains("€ 18.40</strong>"));
     send(&client, "/cart", "action=remove&tea=sencha").await;
-    assert_eq!(client.entry("cart").await, json!({"assam": 2}));
+    assert_eq!(client.cart().await, json!({"assam": 2}));
 
     let form = page(&client, "/sign-in").await;
     for text in ["alice", "wonderland", "bob", "builder"] {
@@ -68,7 +68,7 @@ async fn a_visitor_shops_signs_in_orders_and_signs_out() {
     .await;
     assert!(devices.contains("<strong id=\"who\">alice</strong>"));
     assert!(devices.contains("this device"));
-    assert_eq!(client.entry("cart").await, json!({"assam": 2}));
+    assert_eq!(client.cart().await, json!({"assam": 2}));
 
     let shop = send(&client, "/check-out", "").await;
     assert!(shop.contains("Thank you!") && shop.contains("Your cart is empty. Anything"));
@@ -265,7 +265,7 @@ async fn entries_that_no_longer_decode_break_no_page() {
     );
     let shop = send(&client, "/cart", "action=add&tea=assam").await;
     assert!(shop.contains("€ 5.40</strong>"));
-    assert_eq!(client.entry("cart").await, json!({"assam": 1}));
+    assert_eq!(client.cart().await, json!({"assam": 1}));
 }
 
 #[tokio::test]
@@ -342,7 +342,7 @@ async fn a_user_whose_session_has_just_ended_sees_the_shop_anonymously() {
 #[tokio::test]
 async fn checking_out_asks_for_a_recent_sign_in() {
     for (recent, next_page, cart) in [
-        ("1h", "/", Value::Null),
+        ("1h", "/", json!({})),
         (
             "1ms",
             "/sign-in?return_to=/?check-out&again=true",
@@ -359,7 +359,8 @@ async fn checking_out_asks_for_a_recent_sign_in() {
             .unwrap();
         eventually("time passes", async || now_ms() > signed_in_at + 1).await;
         assert_eq!(check_out().await, next_page);
-        assert_eq!(client.entry("cart").await, cart);
+        page(&client, "/").await;
+        assert_eq!(client.cart().await, cart);
     }
 }
 
@@ -419,7 +420,7 @@ async fn confirming_the_password_places_the_order_and_keeps_the_session() {
         .await
         .unwrap();
     assert_eq!(foreign.status(), StatusCode::FORBIDDEN);
-    assert_eq!(client.entry("cart").await, json!({"assam": 1}));
+    assert_eq!(client.cart().await, json!({"assam": 1}));
 
     let confirmed = client.submit("/confirm", right).await;
     assert_eq!(location(&confirmed), "/");
@@ -428,7 +429,7 @@ async fn confirming_the_password_places_the_order_and_keeps_the_session() {
             .await
             .contains("Your order is on its way")
     );
-    assert_eq!(client.entry("cart").await, Value::Null);
+    assert_eq!(client.cart().await, json!({}));
     assert_ne!(client.cookie(), cookie);
     let set_cookie = set_cookies(&confirmed).concat();
     let (_, max_age) = set_cookie.split_once("Max-Age=").expect("remembered");
@@ -457,7 +458,7 @@ async fn a_confirmation_for_another_page_places_no_order() {
             .await
             .contains("Your password is confirmed")
     );
-    assert_eq!(client.entry("cart").await, json!({"assam": 1}));
+    assert_eq!(client.cart().await, json!({"assam": 1}));
 }
 
 #[tokio::test]

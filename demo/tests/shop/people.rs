@@ -49,7 +49,7 @@ async fn only_staff_impersonate_and_only_the_customer_pays() {
             .await
             .contains("only the customer can do this")
     );
-    assert_eq!(bob.entry("cart").await, json!({"assam": 1}));
+    assert_eq!(bob.cart().await, json!({"assam": 1}));
     let refused = bob.call("/api/sign-out-everywhere").await;
     assert_eq!(problem(refused, 403).await, "acting");
     assert_eq!(alice.devices().await.len(), 1);

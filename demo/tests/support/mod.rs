@@ -326,6 +326,13 @@ impl Client {
         self.session().await["entries"][name].clone()
     }
 
+    /// Returns the packs in the shop's cart.
+    pub(crate) async fn cart(&self) -> Value {
+        let mut cart = self.entry("cart").await;
+        cart.as_object_mut().unwrap().remove("key");
+        cart
+    }
+
     pub(crate) async fn write(&self, name: &str, value: &Value) {
         let response = self.try_write(name, value).await;
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
