@@ -6,9 +6,8 @@ include!("main.rs");
 mod testing;
 
 #[test]
-fn the_page_shows_the_files_that_are_tested() {
+fn the_page_shows_the_program_that_is_tested() {
     let page = include_str!("../../docs/frameworks/actix-web.md");
-    let shown = |label| test_servers::code_block(page, label);
-    assert_eq!(shown("rust,no_run"), include_str!("main.rs"));
-    assert_eq!(shown("rs"), include_str!("testing.rs"));
+    let shown = test_servers::code_block(page, "rust,no_run");
+    assert_eq!(shown, include_str!("main.rs"));
 }

@@ -9,6 +9,7 @@
 
 pub mod auth;
 pub mod provider;
+pub mod shutdown;
 
 use std::env;
 use std::sync::Arc;
@@ -70,7 +71,7 @@ async fn main() -> Result<(), BoxError> {
 
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", provider.site.url("/"));
-    Ok(axum::serve(listener, app(Sessions::new(store), provider)?).await?)
+    Ok(shutdown::serve_gracefully(listener, app(Sessions::new(store), provider)?).await?)
 }
 
 pub fn app(sessions: Sessions, provider: Provider) -> Result<Router, BoxError> {

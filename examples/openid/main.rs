@@ -7,6 +7,7 @@
 
 pub mod auth;
 pub mod provider;
+pub mod shutdown;
 
 use std::env;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ async fn main() -> Result<(), BoxError> {
 
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", provider.site.url("/"));
-    Ok(axum::serve(listener, app(sessions, provider)).await?)
+    Ok(shutdown::serve_gracefully(listener, app(sessions, provider)).await?)
 }
 
 pub fn app(sessions: Sessions, provider: Provider) -> Router {

@@ -12,6 +12,7 @@ pub mod challenge;
 pub mod db;
 pub mod pages;
 pub mod registration;
+pub mod shutdown;
 
 // The tasks.
 pub mod manage;
@@ -68,7 +69,7 @@ async fn main() -> Result<(), BoxError> {
 
     let listener = tokio::net::TcpListener::bind(address).await?;
     println!("{}", app.site.url("/"));
-    Ok(axum::serve(listener, router(sessions, app)).await?)
+    Ok(shutdown::serve_gracefully(listener, router(sessions, app)).await?)
 }
 
 pub fn router(sessions: Sessions, app: App) -> Router {

@@ -123,14 +123,23 @@ fn the_pages_show_the_files_that_are_tested() {
         let shown = unindented(&first_block("topics/websockets", label));
         assert!(chat.contains(&shown), "not as in chat.rs:\n{shown}");
     }
+}
 
-    let page = read("../docs/accounts.md".into());
-    let files = ["magic_link", "reset", "delete_account"];
-    assert_eq!(code_blocks(&page, "rust").count(), files.len());
-    for (shown, file) in code_blocks(&page, "rust").zip(files) {
-        let code = unindented(&read(format!("accounts/{file}.rs")));
-        let is_tested = code.contains(&unindented(shown));
-        assert!(is_tested, "not as in {file}.rs:\n{shown}");
+/// Each of these programs can be copied alone, so each has its own copy.
+#[test]
+fn the_guide_and_the_examples_have_the_graceful_shutdown_that_is_tested() {
+    let (_, tested) = include_str!("../accounts/shutdown.rs")
+        .split_once("pub ")
+        .unwrap();
+    for program in [
+        include_str!("../../docs/guide/go-live.md"),
+        include_str!("../chat.rs"),
+        include_str!("../openid/shutdown.rs"),
+        include_str!("../passkeys/shutdown.rs"),
+        include_str!("../stream.rs"),
+        include_str!("../tenants.rs"),
+    ] {
+        assert!(program.contains(tested), "{program}");
     }
 }
 

@@ -2,10 +2,11 @@ use axum::response::{IntoResponse, Redirect};
 use axum::{Form, Router, routing::get};
 use maud::html;
 use session_tower::{Key, Session};
+use std::collections::BTreeSet;
 
 use super::{Reply, page};
 
-pub const CART: Key<Vec<u32>> = Key::new("cart");
+pub const CART: Key<BTreeSet<u32>> = Key::new("cart");
 
 pub fn routes() -> Router {
     Router::new().route("/cart", get(show).post(add))
@@ -26,7 +27,11 @@ struct Item {
 }
 
 async fn add(session: Session, Form(item): Form<Item>) -> Reply {
-    let with_item = |cart: Option<Vec<u32>>| [cart.unwrap_or_default(), vec![item.id]].concat();
+    let with_item = |cart: Option<BTreeSet<u32>>| {
+        let mut cart = cart.unwrap_or_default();
+        cart.insert(item.id);
+        cart
+    };
     session.update(CART, with_item).await?;
     Ok(Redirect::to("/cart").into_response())
 }

@@ -38,7 +38,7 @@ async fn an_idle_user_is_signed_out() {
     let app = start(&clock).await;
     app.client().post("/sign-up", &ALICE).await;
 
-    let alice = app.signed_in(1).await.with(cart::CART, &vec![7]).await;
+    let alice = app.signed_in(1).await.with(cart::CART, &[7].into()).await;
     assert_eq!(alice.get("/").await.status(), 200);
 
     clock.advance(Duration::from_secs(31 * 60));

@@ -4,6 +4,7 @@
 include!("main.rs");
 
 mod cart;
+mod failures;
 
 /// The program as it is once the reader has added the cart.
 mod with_cart {

@@ -110,6 +110,7 @@ macro_rules! pages {
             "tenants": "docs/topics/tenants.md",
             "which-databases": "docs/reference/write-a-store.md#which-databases-can-conform",
             "write-a-store": "docs/reference/write-a-store.md",
+            "`actix/testing.rs`": "examples/actix/testing.rs",
             "`change_email.rs`": "examples/accounts/change_email.rs",
             "`change_password.rs`": "examples/accounts/change_password.rs",
             "`db.rs`": "examples/accounts/db.rs",

@@ -3,7 +3,7 @@
 
 #[allow(dead_code, reason = "the tests do not call `main`")]
 #[path = "../main.rs"]
-mod accounts;
+pub mod accounts;
 
 mod addresses;
 mod database;

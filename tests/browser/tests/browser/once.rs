@@ -1,4 +1,4 @@
-//! The manual's checkout and mailed code, as printed.
+//! The manual's mailed code, as printed.
 
 #[path = "../../../../examples/tests/once/printed.rs"]
 mod printed;
@@ -9,37 +9,19 @@ use std::time::Duration;
 use session_tower::{ManualClock, SessionLayer, Sessions, Site};
 use store_memory::MemoryStore;
 use tokio::net::TcpListener;
-use tokio::sync::Notify;
-use tokio::time::timeout;
 
-use self::printed::{Db, Payment};
-use crate::TIMEOUT;
+use self::printed::Db;
 use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 
-const UNAFFORDABLE: u32 = 13;
-
-static ORDERS: Mutex<Vec<Vec<u32>>> = Mutex::new(Vec::new());
 static LAST_MAIL: Mutex<String> = Mutex::new(String::new());
-static PAYMENT_BEGUN: Notify = Notify::const_new();
-static DECLINE: Notify = Notify::const_new();
-
-async fn place_order(cart: &[u32]) -> std::io::Result<Payment> {
-    if cart.contains(&UNAFFORDABLE) {
-        PAYMENT_BEGUN.notify_one();
-        DECLINE.notified().await;
-        return Ok(Payment::Declined);
-    }
-    ORDERS.lock().unwrap().push(cart.to_vec());
-    Ok(Payment::Accepted)
-}
 
 async fn send_mail(_user_id: &str, code: &str) {
     *LAST_MAIL.lock().unwrap() = code.to_owned();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_checkout_and_the_mailed_code_say_what_went_wrong() {
+async fn the_mailed_code_says_what_went_wrong() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let site = Site::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
     let clock = ManualClock::default();
@@ -48,49 +30,9 @@ async fn the_checkout_and_the_mailed_code_say_what_went_wrong() {
     tokio::spawn(axum::serve(listener, printed::routes().layer(layer)).into_future());
 
     let chromium = Chromium::start().await;
-    let tab = chromium.visit(&site.url("/check-out")).await;
-    a_changed_cart(&tab).await;
-
-    post(&tab, &format!("/cart/{UNAFFORDABLE}")).await;
-    tab.open(&site.url("/check-out")).await;
-    a_double_click_and_a_decline(&tab).await;
-
+    let tab = chromium.visit("about:blank").await;
     a_late_code_and_a_typo(&tab, &site, &clock).await;
     chromium.close().await;
-}
-
-async fn a_changed_cart(tab: &Tab) {
-    post(tab, "/cart/1").await;
-    tab.reload().await;
-    post(tab, "/cart/2").await;
-
-    tab.reads("button", "Order [1]").await;
-    tab.submit("button").await;
-    tab.says("Your cart has changed").await;
-
-    tab.reads("button", "Order [1, 2]").await;
-    tab.submit("button").await;
-    assert_eq!(*ORDERS.lock().unwrap(), [[1, 2]]);
-}
-
-async fn a_double_click_and_a_decline(tab: &Tab) {
-    click_twice(tab).await;
-    DECLINE.notify_one();
-    tab.says("The payment was declined").await;
-
-    // Without the page's script, the second click cancels the first request.
-    let bypass = "addEventListener('submit', event => event.stopPropagation(), true); true";
-    tab.shows(bypass).await;
-    click_twice(tab).await;
-    tab.says("reload to see the result").await;
-    DECLINE.notify_one();
-
-    let reloading = async {
-        while !tab.text_of("body").await.contains("declined") {
-            tab.reload().await;
-        }
-    };
-    timeout(TIMEOUT, reloading).await.unwrap();
 }
 
 async fn a_late_code_and_a_typo(tab: &Tab, site: &Site, clock: &ManualClock) {
@@ -115,13 +57,6 @@ async fn a_late_code_and_a_typo(tab: &Tab, site: &Site, clock: &ManualClock) {
     tab.says("That code is wrong").await;
     enter(&code).await;
     tab.reads("body", "1").await;
-}
-
-async fn click_twice(tab: &Tab) {
-    let button = tab.middle_of("button").await;
-    tab.click_at(button).await;
-    timeout(TIMEOUT, PAYMENT_BEGUN.notified()).await.unwrap();
-    tab.click_at(button).await;
 }
 
 /// Sends a request that leaves the page as it is, as another tab would.

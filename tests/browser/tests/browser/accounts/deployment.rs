@@ -72,7 +72,7 @@ impl Deployment {
             site,
             inbox,
             forms,
-            _running: (distance, start_nginx(nginx_port, app_port), folder),
+            _running: (distance, start_nginx(nginx_port, [app_port; 2]), folder),
         }
     }
 
@@ -120,14 +120,14 @@ impl Deployment {
     }
 }
 
-fn start_nginx(port: u16, app_port: u16) -> Balancer {
+pub(crate) fn start_nginx(port: u16, app_ports: [u16; 2]) -> Balancer {
     let address = format!("127.0.0.1:{port}");
-    let app = format!("127.0.0.1:{app_port}");
+    let [one, other] = app_ports.map(|port| format!("127.0.0.1:{port}"));
     let (chain, key) = Authority::new().issue("127.0.0.1");
 
     let file = code_block(CHECKLIST, "nginx")
-        .replace("10.0.0.1:3000", &app)
-        .replace("10.0.0.2:3000", &app)
+        .replace("10.0.0.1:3000", &one)
+        .replace("10.0.0.2:3000", &other)
         .replace("listen 80", &format!("listen 127.0.0.1:{}", free_port()))
         .replace("listen 443", &format!("listen {address}"))
         .replace("/etc/ssl/app/fullchain.pem", &format!("'data:{chain}'"))

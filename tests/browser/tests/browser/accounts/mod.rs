@@ -4,12 +4,14 @@ mod deployment;
 // Included by path: the example is tested as it stands, and nothing can depend on a program.
 #[allow(dead_code, unreachable_pub, reason = "it is a program of its own")]
 #[path = "../../../../../examples/accounts/main.rs"]
-mod example;
+pub(crate) mod example;
 
 use axum::response::Html;
 use axum::routing::get;
 
 use self::deployment::Deployment;
+#[cfg(unix)]
+pub(crate) use self::deployment::start_nginx;
 use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 use crate::server::serve;
