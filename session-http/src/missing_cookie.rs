@@ -15,7 +15,7 @@ use session_core::{Sessions, Timestamp};
 
 use crate::exchange::Exchange;
 use crate::request::head::Name;
-use crate::{cookie, warning};
+use crate::warning;
 
 /// The time in which the next page is expected. Its request may go to another server, and the
 /// longer we wait for it, the likelier it is that another browser is taken for this one.
@@ -128,7 +128,7 @@ impl Exchange<'_> {
 
     fn cookie_hash(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
-        for value in cookie::values(&self.request.head, self.transport.cookie.name()) {
+        for value in self.transport.cookie.values(&self.request.head) {
             value.hash(&mut hasher);
         }
         hasher.finish()

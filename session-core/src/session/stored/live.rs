@@ -10,6 +10,7 @@ use super::reserved::{self, PARENT};
 use crate::id::SessionId;
 use crate::name::Subject;
 use crate::store::record::{Record, SecretState};
+use crate::time::Timestamp;
 use crate::token::{SecretHash, SessionSecret};
 
 /// A live session, as this request knows it.
@@ -90,6 +91,12 @@ impl Live {
     /// The generation of the credential that has opened the session.
     pub(crate) fn generation(&self) -> Generation {
         self.ahead.unwrap_or_else(|| Generation::of(&self.record))
+    }
+
+    /// The time at which the secret was issued, if the record still has it.
+    pub(crate) fn issued_at(&self) -> Option<Timestamp> {
+        let slot = self.record.slots().find(|slot| slot.hash == self.secret)?;
+        Some(slot.issued_at)
     }
 
     /// The secret that was presented for the first time, if that is not recorded yet.
