@@ -1,0 +1,43 @@
+//! The entry by which a session names the one that a sign-in has made of it.
+//!
+//! Until the new cookie reaches the browser, its other requests still come with the old one. A
+//! write of theirs would stay behind, and a sign-out would miss the new session.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::reserved::{self, SUCCESSOR};
+use crate::id::SessionId;
+use crate::session::presented::Presented;
+use crate::store::record::Record;
+use crate::time::Timestamp;
+
+/// The time for which writes are refused. It covers the way to the browser and back, but is over
+/// before somebody who has stopped the sign-in can click again.
+const ROUND_TRIP: Duration = Duration::from_millis(500);
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Successor {
+    pub(crate) id: SessionId,
+    /// The time at which the sign-in has last read the entries.
+    pub(crate) copied_at: Timestamp,
+    /// The fingerprint of the path to which the sign-in was posted.
+    pub(crate) route: u64,
+}
+
+impl Successor {
+    pub(crate) fn of(record: &Record) -> Option<Self> {
+        reserved::read(record, SUCCESSOR)
+    }
+
+    /// Returns `true` if a write of this request is too late for the copy, and has to be refused.
+    ///
+    /// The writes of a page view are incidental. Those of a second click on the sign-in form reach
+    /// its own new session.
+    pub(crate) fn misses(&self, request: &Presented, arrived_at: Timestamp) -> bool {
+        !request.is_safe
+            && arrived_at < self.copied_at + ROUND_TRIP
+            && request.route() != self.route
+    }
+}
