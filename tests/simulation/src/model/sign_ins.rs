@@ -258,7 +258,11 @@ impl Model<'_> {
                 };
                 let mut older = self.counted(user).into_iter().filter(is_older);
                 let is_oldest = older.all(|it| evicted.contains(&it) || Some(it) == replaces);
-                ensure!(is_oldest, "the limit spares an older session");
+                let may_be_abandoned = self.may_be_abandoned(s);
+                ensure!(
+                    is_oldest || may_be_abandoned,
+                    "the limit spares an older session"
+                );
             }
         }
         // After a lost reply, nobody knows whom the store has evicted.
@@ -271,6 +275,13 @@ impl Model<'_> {
             self.end_silently(s, Truth::Yes, "the limit");
         }
         Ok(())
+    }
+
+    /// Whether a session may be an hour old, and have been used only in its first minute.
+    fn may_be_abandoned(&self, s: SessionNo) -> bool {
+        let session = &self.sessions[s];
+        session.last_used.earliest < session.began.latest + MINUTE
+            && self.now.latest >= session.began.earliest + 60 * MINUTE
     }
 
     /// Makes a new session that of a sign-in, in a request that had opened `previous`.
