@@ -42,8 +42,10 @@ impl Client {
                 .ok();
         }
 
-        let mut request =
-            Request::post("https://example.com/").header("sec-fetch-site", "same-origin");
+        // As a browser, so that it and its copies have spare cookies, too.
+        let mut request = Request::post("https://example.com/")
+            .header("sec-fetch-site", "same-origin")
+            .header("user-agent", "Mozilla/5.0");
         for cookie in self.cookies.pairs() {
             request = request.header("cookie", cookie);
         }

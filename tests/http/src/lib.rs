@@ -72,6 +72,7 @@
 
 #[macro_use]
 mod suite;
+mod browser;
 mod cases;
 mod client;
 mod provider;

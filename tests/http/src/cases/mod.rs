@@ -10,9 +10,10 @@ mod cookies;
 mod csrf;
 mod error_pages;
 mod failures;
-mod fallback;
 mod forms;
+mod gateways;
 mod in_flight;
+mod late_cookies;
 mod lifetimes;
 mod linked_sessions;
 mod neighbours;
@@ -27,6 +28,7 @@ mod same_site;
 mod scripts;
 mod signed_in;
 mod site;
+mod spares;
 mod streams;
 mod tokens;
 mod transient;
@@ -63,7 +65,9 @@ pub(crate) fn all() -> Vec<Case> {
         in_flight::cases(),
         races::cases(),
         old_cookies::cases(),
-        fallback::cases(),
+        spares::cases(),
+        late_cookies::cases(),
+        gateways::cases(),
         adoption::cases(),
         binding::cases(),
         lifetimes::cases(),

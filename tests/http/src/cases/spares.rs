@@ -1,65 +1,120 @@
-//! A visitor's cookie must not replace a user's.
+//! Spare cookies: who gets them, what they open, and when they go.
 
-use std::time::Duration;
-
-use http::{Response, StatusCode, request};
-use hyper::body::Incoming;
+use http::StatusCode;
+use session_core::SessionError;
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
-use session_core::{SessionError, SessionHandle};
-use test_example::CookieJar;
+use session_http::{CookieOptions, PreviousCookie};
 
+use crate::browser::{Browser, Gateway};
 use crate::client::{cookie, get, post, set_cookies, text, with};
-use crate::site::IntoResponse;
 use crate::suite::Case;
-use crate::world::{Given, World, as_alice, insert_1, insert_2, read_n, renew, sign_in, sign_out};
+use crate::world::{Given, World, as_alice, insert_1, read_n, renew, sign_in, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
+        a_spare_has_the_attributes_of_the_cookie,
+        a_program_and_an_image_get_one_cookie,
+        a_spare_counts_only_beside_the_cookie,
+        the_spares_of_a_former_form_are_removed_with_it,
+        each_layer_has_spares_of_its_own,
         a_server_with_a_wrong_host_leaves_the_users_cookie_alone,
         a_sign_out_is_final_on_a_server_with_a_wrong_host,
         a_sign_out_on_another_host_needs_the_secret,
-        a_slow_first_write_leaves_the_cookie_of_a_sign_in_alone,
-        a_slow_first_write_begins_a_session_like_any_other,
-        a_program_and_a_first_factor_get_the_usual_cookie_however_slow,
-        a_visitors_cookie_does_not_hide_a_thief_from_the_sign_out,
+        the_visitors_cookie_of_the_last_release_is_read,
     ]
 }
 
-#[derive(Default)]
-struct Browser(CookieJar);
+/// SECURITY 8
+async fn a_spare_has_the_attributes_of_the_cookie(given: Given) {
+    let options = CookieOptions::new().with_name("__Secure-id");
+    let cookie = options.with_domain("example.com").build().unwrap();
+    let world = given
+        .with(|transport, _| transport.with_cookie(cookie))
+        .await;
 
-impl Browser {
-    fn request(&self) -> request::Builder {
-        with(post("/"), &self.0.header()).header("user-agent", "Mozilla/5.0")
-    }
+    let response = world.play(Browser::default().request(), insert_1).await;
+    let [first, spare, last] = set_cookies(&response)[..] else {
+        panic!("{:?}", response.headers());
+    };
+    assert_eq!(first, last);
+    assert_eq!(response.headers()["cache-control"], "no-store");
 
-    fn receive(&mut self, response: &Response<Incoming>) {
-        assert_eq!(response.status(), 200);
-        self.0.store(set_cookies(response));
-    }
+    let (name, rest) = spare.split_once('=').unwrap();
+    assert_eq!(format!("__Secure-id={rest}"), first);
+    assert!(
+        name.starts_with("__Secure-id-") && name.len() == 20,
+        "{name}"
+    );
+}
 
-    /// Plays a request, and returns the body of its response.
-    async fn play<F>(
-        &mut self,
-        world: &World,
-        handler: impl FnOnce(SessionHandle) -> F + Send + 'static,
-    ) -> String
-    where
-        F: Future<Output: IntoResponse> + Send + 'static,
-    {
-        let response = world.play(self.request(), handler).await;
-        self.receive(&response);
-        text(response).await
-    }
+async fn a_program_and_an_image_get_one_cookie(given: Given) {
+    let world = given.world().await;
+    let image = Browser::default().send(get("/").header("sec-fetch-dest", "image"));
 
-    async fn user(&self, world: &World) -> String {
-        text(world.visit("/greet", &self.0.header()).await).await
+    for request in [post("/"), image] {
+        let response = world.play(request, insert_1).await;
+        assert!(cookie(&response).unwrap().starts_with("__Host-id="));
     }
+}
 
-    fn cookie_names(&self) -> Vec<String> {
-        let name = |pair: String| pair.split_once('=').unwrap().0.to_owned();
-        self.0.pairs().map(name).collect()
-    }
+/// SECURITY 35
+async fn a_spare_counts_only_beside_the_cookie(given: Given) {
+    let world = given.world().await;
+    let mut browser = Browser::default();
+    browser.play(&world, as_alice).await;
+
+    browser.jar.store(["__Host-id=;"]);
+    assert_eq!(browser.user(&world).await, "anonymous");
+    browser.play(&world, insert_1).await;
+    assert_eq!(browser.user(&world).await, "anonymous");
+}
+
+async fn the_spares_of_a_former_form_are_removed_with_it(given: Given) {
+    let former = PreviousCookie::new("sid").with_domain("example.com");
+    let cookie = CookieOptions::new().with_former(former).build().unwrap();
+    let world = given
+        .with(|transport, _| transport.with_cookie(cookie))
+        .await;
+
+    let mut browser = Browser::default();
+    browser.jar.insert("sid", "old");
+    browser.jar.insert("sid-0123abcd", "old");
+    let response = world.play(browser.request(), as_alice).await;
+
+    let removal = "sid-0123abcd=; Path=/; Domain=example.com;";
+    let headers = set_cookies(&response);
+    assert!(headers.iter().any(|header| header.starts_with(removal)));
+    browser.receive(&response);
+    assert_eq!(browser.cookie_names().len(), 2);
+}
+
+/// SECURITY 91
+async fn each_layer_has_spares_of_its_own(given: Given) {
+    let world = given.world().await;
+    let mut browser = Browser::default();
+    browser.play(&world, as_alice).await;
+    let as_root = async |session| {
+        sign_in(&session, "root").await?;
+        Ok::<_, SessionError>(StatusCode::OK)
+    };
+    browser.receive(&world.play(browser.send(post("/admin")), as_root).await);
+    assert_eq!(browser.cookie_names().len(), 4);
+
+    // Alice's token is no better as the administrator's spare than as their cookie.
+    let planted = browser
+        .cookie()
+        .replace("__Host-id", "__Secure-admin-0123abcd");
+    let cookies = format!("__Secure-admin=x; {planted}");
+    assert_eq!(world.visit("/admin/me", &cookies).await.status(), 401);
+
+    // Two layers with one cookie set it once.
+    browser.receive(&world.play(browser.send(post("/guarded")), renew).await);
+    assert_eq!(browser.cookie_names().len(), 4);
+
+    browser.play(&world, sign_out).await;
+    assert_eq!(browser.cookie_names().len(), 2);
+    let admin = world.visit("/admin/me", &browser.cookies()).await;
+    assert_eq!(text(admin).await, "root");
 }
 
 /// Signs Alice in on a server with the right host, so that the world's server has a wrong one.
@@ -75,21 +130,10 @@ async fn signed_in_elsewhere(world: &World) -> (Browser, String) {
     };
     let mut browser = Browser::default();
     browser
-        .0
+        .jar
         .insert("__Host-id", &world.sessions.encode(&token));
-    let cookie = browser.0.header();
+    let cookie = browser.jar.header();
     (browser, cookie)
-}
-
-/// Returns the response to a write that is stored at once, and whose handler then takes a second.
-async fn slow_write(world: &World, request: request::Builder) -> Response<Incoming> {
-    let clock = world.clock.clone();
-    let write = async move |session: SessionHandle| {
-        session.update("n", |_| 1).await?;
-        clock.advance(Duration::from_secs(1));
-        Ok::<_, SessionError>(StatusCode::OK)
-    };
-    world.play(request, write).await
 }
 
 /// SECURITY 146
@@ -102,8 +146,17 @@ async fn a_server_with_a_wrong_host_leaves_the_users_cookie_alone(given: Given) 
     assert_eq!(browser.play(&world, read_n).await, "Some(1)");
     assert_eq!(browser.user(&world).await, "anonymous");
 
-    assert!(browser.0.pairs().any(|cookie| cookie == alice));
+    assert!(browser.jar.pairs().any(|cookie| cookie == alice));
     assert_eq!(world.subject(&alice).await.as_deref(), Some("alice"));
+    assert_eq!(browser.cookie_names().len(), 2);
+
+    // Each of these begins a session, whose spare never comes back.
+    let (mut browser, _) = signed_in_elsewhere(&world).await;
+    browser.gateway = Gateway::OneName;
+    for _ in 0..3 {
+        browser.play(&world, insert_1).await;
+    }
+    assert_eq!(browser.cookie_names().len(), 2);
 }
 
 /// SECURITY 35
@@ -133,67 +186,17 @@ async fn a_sign_out_on_another_host_needs_the_secret(given: Given) {
     assert_eq!(world.subject(&alice).await.as_deref(), Some("alice"));
 }
 
-async fn a_slow_first_write_leaves_the_cookie_of_a_sign_in_alone(given: Given) {
-    let world = given.world().await;
-    for has_expired_cookie in [false, true] {
-        let mut browser = Browser::default();
-        if has_expired_cookie {
-            browser.play(&world, as_alice).await;
-            world.pass(60 * 60);
-        }
+async fn the_visitors_cookie_of_the_last_release_is_read(given: Given) {
+    let release = include_str!("../../../compat/LAST_RELEASE").trim();
+    assert_eq!(release, "97dd8818", "delete `Marker::Visitor`, and this");
 
-        let late = slow_write(&world, browser.request()).await;
-        browser.play(&world, as_alice).await;
-        browser.receive(&late);
-        assert_eq!(browser.user(&world).await, "alice");
-
-        browser.play(&world, sign_out).await;
-        assert_eq!(browser.cookie_names(), [""; 0]);
-    }
-}
-
-async fn a_slow_first_write_begins_a_session_like_any_other(given: Given) {
     let world = given.world().await;
     let mut browser = Browser::default();
-    browser.receive(&slow_write(&world, browser.request()).await);
+    let visitor = world.visitor().await.replace("-id=", "-id-visitor=");
+    browser.jar.store([format!("{visitor};")]);
     assert_eq!(browser.play(&world, read_n).await, "Some(1)");
-    browser.play(&world, insert_2).await;
 
     browser.play(&world, as_alice).await;
-    assert_eq!(browser.play(&world, read_n).await, "Some(2)");
-    assert_eq!(browser.cookie_names(), ["__Host-id"]);
-}
-
-async fn a_program_and_a_first_factor_get_the_usual_cookie_however_slow(given: Given) {
-    let world = given.world().await;
-    let of_program = slow_write(&world, get("/")).await;
-
-    let clock = world.clock.clone();
-    let first_factor = world.play(Browser::default().request(), async move |session| {
-        clock.advance(Duration::from_secs(1));
-        let ticket = session.sessions().begin_sign_in("alice").await?;
-        session.keep_ticket(&ticket).await?;
-        Ok::<_, SessionError>(StatusCode::OK)
-    });
-
-    for response in [of_program, first_factor.await] {
-        assert!(cookie(&response).unwrap().starts_with("__Host-id="));
-    }
-}
-
-/// SECURITY 35
-async fn a_visitors_cookie_does_not_hide_a_thief_from_the_sign_out(given: Given) {
-    let world = given.world().await;
-    let mut browser = Browser::default();
-    let late = slow_write(&world, browser.request()).await;
-    browser.play(&world, as_alice).await;
-    let mut thief = Browser(browser.0.clone());
-    browser.receive(&late);
-
-    thief.play(&world, renew).await;
-    assert_eq!(thief.user(&world).await, "alice");
-    world.pass(120);
-
-    browser.play(&world, sign_out).await;
-    assert_eq!(thief.user(&world).await, "anonymous");
+    assert_eq!(browser.play(&world, read_n).await, "Some(1)");
+    assert!(!browser.cookies().contains("visitor"));
 }
