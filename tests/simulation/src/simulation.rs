@@ -96,9 +96,9 @@ fn replay<S: Playable>(path: &str, store: &str) {
     for file in files.iter().filter(|file| !file.is_dir()) {
         let story: Story<S> = fs::read_to_string(file).unwrap().parse().unwrap();
         let report = S::play(&story, &backend);
-        // A story that needs a race as its excuse would pass with its fault, too.
-        let has_raced = report.excuses.iter().any(|name| name.starts_with("E52"));
-        if report.failure.is_some() || has_raced {
+        // A story that needs one of these excuses would pass with its fault, too.
+        let hides_fault = |name: &String| matches!(name.get(..3), Some("E35" | "E51" | "E52"));
+        if report.failure.is_some() || report.excuses.iter().any(hides_fault) {
             failures += &format!("\n{} {:?}\n{report}", file.display(), report.excuses);
         }
     }

@@ -17,6 +17,9 @@ const IDLE: Duration = MINUTE.saturating_mul(27);
 /// The time for which a sign-in waits for its second factor.
 const PENDING: Duration = MINUTE.saturating_mul(10);
 
+/// The number of spare cookies that a request presents.
+const SPARES: usize = 7;
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Excuse {
     OwnWish,
@@ -109,7 +112,7 @@ impl<'a> History<'a> {
     /// A device that never got its new credential presents the old one, as a thief would.
     pub(super) fn excuses_for_theft(self) -> Vec<Excuse> {
         let mut races = self.races_for_credential();
-        races.retain(|race| matches!(race, Race::OlderCookieLast | Race::OlderTokenLast));
+        races.retain(|race| *race == Race::OlderTokenLast);
 
         let mut excuses = self.missed_credentials();
         excuses.extend(races.into_iter().map(Excuse::E52));
@@ -342,9 +345,15 @@ impl<'a> History<'a> {
     /// A write may have taken effect although its client got a 503 and nothing new. It was a
     /// revocation, or a sign-in for which the limit has evicted the browser's own session.
     fn has_failed_too_late(self) -> bool {
+        // A browser gets the cookie of each such revocation as a spare, while it has room for one.
+        let failed = self
+            .exchanges()
+            .filter(|it| it.revokes_credentials() && it.has_failed());
+        let has_no_spare = self.device.has_tokens() || failed.count() > SPARES;
+
         let is_case = |it: &Exchange| {
             let evicts = it.signs_in() && self.is_at_evicting_limit();
-            let takes_session = it.revokes_credentials() || evicts;
+            let takes_session = it.revokes_credentials() && has_no_spare || evicts;
             takes_session && it.has_failed() && it.effect == Effect::Keeps
         };
 

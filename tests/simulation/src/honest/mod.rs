@@ -16,6 +16,7 @@
 //! | `races` | those of them that two tabs cause |
 //! | `refusals` | the only reasons for which a request may get an error |
 //! | `open_faults` | a story for each fault that needs an excuse today |
+//! | `limits` | a story for each loss that no server can prevent |
 
 mod client;
 mod crowd;
@@ -23,6 +24,7 @@ mod effects;
 mod excuses;
 mod generate;
 mod handlers;
+mod limits;
 mod open_faults;
 mod play;
 mod races;

@@ -7,24 +7,16 @@ use super::trace::{Effect, Exchange, Outcome, Trace};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Race {
-    /// A write is too late for the copy that a sign-in makes.
+    /// In an outage, a write is too late for the copy that a sign-in makes.
     WriteDuringSignIn,
-    /// A write reaches the first click's session, and the second click copies the one before it.
-    WriteBetweenSignIns,
     /// Another tab writes and ends the session, of which a sign-in then has only an earlier copy.
     WriteBeforeEnd,
-    /// Two requests without a session each begin one, and the browser keeps the last cookie.
-    TwoFirstCookies,
-    /// A renewal between two clicks on a form keeps the second from being recognised.
-    RenewalBetweenClicks,
-    /// A cookie was renewed before a form could prevent it, and arrives after the form's.
-    OlderCookieLast,
+    /// A write begins a session while a sign-in without one is under way.
+    FirstWriteBesideSignIn,
     /// An app refreshes without a lock, and a late response brings a token that it has since spent.
     OlderTokenLast,
-    /// Of two sign-ins, one ends the session of the other, whose cookie the browser keeps.
+    /// In an outage, the second of two sign-ins ends the session of the first, and gets none.
     CrossingSignIns,
-    /// A handler signs its user out and is refused the sign-in, after another tab has signed in.
-    RemovalLast,
     /// Both sessions of a sign-in that is sent twice count towards the limit.
     TwoPlaces,
 }
@@ -37,10 +29,8 @@ impl History<'_> {
     /// The races in which the device may have lost its credential, since the time in question.
     pub(super) fn races_for_credential(&self) -> Vec<Race> {
         let races = [
-            (Race::OlderCookieLast, self.any_pair(is_older_cookie_last)),
             (Race::OlderTokenLast, self.is_older_token_last()),
             (Race::CrossingSignIns, self.have_sign_ins_crossed()),
-            (Race::RemovalLast, self.any_pair(is_removal_last)),
         ];
         Self::applicable(races)
     }
@@ -56,31 +46,15 @@ impl History<'_> {
                     && like(exchange, sign_in)
             })
         };
-        let is_elsewhere = is_beside_sign_in(&|write, sign_in| {
-            write.cookie != sign_in.1.cookie && self.is_sent_twice(sign_in)
-        });
         let is_before_end = is_beside_sign_in(&|write, sign_in| self.ends_early(write, sign_in));
-
-        let is_first_write = |one: Tab<'_>, other: Tab<'_>| {
-            std::ptr::eq(one.0, write) && is_first_cookie_replaced(one, other)
-        };
-        let is_between_clicks = |renewal: Tab<'_>, first: Tab<'_>| {
-            is_renewal(renewal)
-                && (first.1.signs_in() || first.1.page == Page::Password)
-                && self.any_pair(|one, second| {
-                    std::ptr::eq(one.1, first.1)
-                        && second.1.page == first.1.page
-                        && second.1.cookie != first.1.cookie
-                        && (first.1.sent..=second.1.sent).contains(&renewal.1.received)
-                })
-        };
+        let is_first = is_beside_sign_in(&|write, _| {
+            write.page == Page::Of(Action::FillCart) && write.effect == Effect::Replaces
+        });
 
         Self::applicable([
             (Race::WriteDuringSignIn, is_beside_sign_in(&is_after_copy)),
-            (Race::WriteBetweenSignIns, is_elsewhere),
-            (Race::WriteBeforeEnd, is_before_end && !is_elsewhere),
-            (Race::TwoFirstCookies, self.any_pair(is_first_write)),
-            (Race::RenewalBetweenClicks, self.any_pair(is_between_clicks)),
+            (Race::WriteBeforeEnd, is_before_end),
+            (Race::FirstWriteBesideSignIn, is_first),
         ])
     }
 
@@ -136,7 +110,7 @@ impl History<'_> {
                 && (self.is_at_evicting_limit() || trace.visit.action.ends_own_session())
                 && first.effect == Effect::Replaces
                 && may_be_first
-                && (first.received >= second.received || has_no_cookie)
+                && has_no_cookie
         })
     }
 
@@ -159,37 +133,7 @@ impl History<'_> {
 /// On a slow store, the copy is made at some time between the handler's call and its response.
 fn is_after_copy(write: &Exchange, Tab(_, sign_in): Tab<'_>) -> bool {
     let began = sign_in.log.sign_in_began;
-    began.is_some_and(|began| write.answered >= began)
-}
-
-fn is_first_cookie_replaced(Tab(_, one): Tab<'_>, Tab(_, other): Tab<'_>) -> bool {
-    let begins_session =
-        |it: &Exchange| it.page == Page::Of(Action::FillCart) && it.effect == Effect::Replaces;
-    begins_session(one) && begins_session(other) && one.received <= other.received
-}
-
-fn is_removal_last(Tab(_, refused): Tab<'_>, Tab(_, sign_in): Tab<'_>) -> bool {
-    refused.page == Page::Of(Action::SignOutEverywhereAndIn)
-        && refused.effect == Effect::Removes
-        && sign_in.signs_in()
-        && refused.received >= sign_in.received
-}
-
-fn is_older_cookie_last(renewal: Tab<'_>, Tab(_, form): Tab<'_>) -> bool {
-    // A request that arrives after the form was answered must renew nothing.
-    let was_earlier = renewal.1.arrived <= form.answered || form.met_outage;
-
-    is_renewal(renewal)
-        && (form.signs_in() || form.revokes_credentials())
-        && form.effect == Effect::Replaces
-        && was_earlier
-        && renewal.1.received >= form.received
-}
-
-/// Returns `true` if a response has a new cookie that its handler has not asked for.
-fn is_renewal(Tab(trace, exchange): Tab<'_>) -> bool {
-    let is_plain = matches!(exchange.page, Page::Of(action) if !action.is_form());
-    is_plain && exchange.effect == Effect::Replaces && !trace.visit.is_lost
+    sign_in.met_outage && began.is_some_and(|began| write.answered >= began)
 }
 
 const fn is_slow(trace: &Trace) -> bool {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Checked, End, Kind, Model, Moment, Seen, SessionNo, Truth, ensure};
 use crate::moves::Former;
-use crate::setup::{CACHE_BOUND, Feature};
+use crate::setup::{CACHE_BOUND, Feature, MINUTE};
 
 /// E2.
 const OVERLAP: Duration = Duration::from_secs(30);
@@ -212,8 +212,12 @@ impl Model<'_> {
             let end = End::after(self.now, OVERLAP, "a renewal's overlap");
             let mut arrival = self.now;
             arrival.earliest = self.held_since.unwrap_or(arrival.earliest);
+            // E2: a browser that is killed may come back without a cookie that it has just got.
+            let is_young = End::after(self.credentials[c].issued, MINUTE, "").is_ahead(arrival);
+            let may_be_unsaved = is_young.min((is_later && self.is_remembered(session)).into());
             let own = &mut self.credentials[c];
             let is_recorded = is_recorded.min(!own.undecided.is_ahead(arrival));
+            let is_recorded = is_recorded.min(!may_be_unsaved.perhaps());
             if !own.is_presented && happens != Truth::No && own.end.cause == end.cause {
                 own.is_late = true;
                 own.end = own.end.only_if(Truth::Maybe);
@@ -240,7 +244,7 @@ impl Model<'_> {
     pub(crate) fn add_secret(&mut self, s: SessionNo, presented: Option<CredentialNo>) {
         self.sessions[s].secrets += 1;
         let secrets = self.sessions[s].secrets;
-        // E3.
+        // E52.
         let is_old = |c, it: &Credential| Some(c) != presented && it.serial + 3 <= secrets;
         self.revoke(s, Form::Cookie, is_old, Truth::Maybe, "four newer secrets");
     }

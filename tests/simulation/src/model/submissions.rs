@@ -37,7 +37,7 @@ impl Model<'_> {
             .end_of(s, None)
             .or(self.owner_end(s))
             .or(self.customer_end(s));
-        // E3.
+        // E52.
         let is_kept = Truth::from(self.credentials[c].serial + 3 > self.sessions[s].secrets);
         // E26.
         let is_kept = is_kept.min(self.credentials[c].former.is_none().into());
@@ -58,7 +58,7 @@ impl Model<'_> {
                 cookie.undecided = End::after(self.now, MINUTE, "");
                 cookie.revoked = cookie.revoked.only_if(Truth::Maybe);
             } else if cookie.session == s && cookie.form == Form::Cookie {
-                // E41.
+                // E52.
                 cookie.undecided = cookie
                     .undecided
                     .or(End::at(self.now, "").only_if(Truth::Maybe));

@@ -41,7 +41,7 @@ impl Player<'_> {
             cookie.is_none() || is_allowed.allows(true),
             "a key is registered that must not be"
         );
-        // The offer belongs to the first secret, which later ones may have pushed out (E3).
+        // The offer belongs to the first secret, which later ones may have pushed out (E52).
         let is_due = is_allowed == Truth::Yes && outcome != Outcome::Failed;
         let cookies = self
             .model

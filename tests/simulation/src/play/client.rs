@@ -15,11 +15,14 @@ use crate::setup::MINUTE;
 use crate::world::former;
 
 pub(super) const SESSION_COOKIE: &str = "__Host-id";
+const SPARE: &str = "__Host-id-0123abcd";
 
 #[derive(Default)]
 pub(super) struct Client {
     /// The cookie or the access token that it sends with each request.
     pub(super) credential: Option<CredentialNo>,
+    /// Set if it poses as a browser, and has its cookie only as a spare, beside a worthless one.
+    pub(super) uses_spare: bool,
     /// Set once a response has set or removed its cookie, so that it sends no former one.
     has_moved: bool,
     pub(super) refresh_token: Option<CredentialNo>,
@@ -65,6 +68,7 @@ impl Client {
         }
         let mut cookies = match self.former_cookie(model) {
             Some(cookie) => format!("{}={cookie}", former::COOKIE),
+            None if self.uses_spare => format!("{SESSION_COOKIE}=x; {SPARE}={}", credential.text),
             None => format!("{SESSION_COOKIE}={}", credential.text),
         };
         if let Some((bypass_cookie, expiry)) = &self.bypass_cookie
@@ -72,7 +76,10 @@ impl Client {
         {
             cookies += &format!("; {bypass_cookie}");
         }
-        vec![("cookie", cookies)]
+        let browser = self
+            .uses_spare
+            .then(|| ("user-agent", "Mozilla/5.0".to_owned()));
+        [("cookie", cookies)].into_iter().chain(browser).collect()
     }
 
     pub(super) fn accept(&mut self, delivery: Delivery, now: Duration) {

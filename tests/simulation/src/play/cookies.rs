@@ -1,5 +1,6 @@
 //! The cookies that a response sets.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use session_core::{SessionId, TokenFormat};
@@ -18,7 +19,13 @@ impl Player<'_> {
         presented: Option<CredentialNo>,
     ) -> Delivery {
         let mut delivery = Delivery::default();
-        for header in &response.set_cookies {
+        let mut seen = BTreeSet::new();
+        // A browser gets the session's cookie twice.
+        for header in response
+            .set_cookies
+            .iter()
+            .filter(|header| seen.insert(*header))
+        {
             let mut parts = header.split("; ");
             let pair = parts.next().unwrap();
             let seconds = parts.find_map(|part| part.strip_prefix("Max-Age="));
@@ -32,6 +39,14 @@ impl Player<'_> {
                     self.cookies.push((c, max_age));
                     let s = self.model.credentials[c].session;
                     delivery.offer = response.challenge.clone().map(|offer| (s, offer));
+                }
+                (name, text) if !name.ends_with("-changed") => {
+                    let own = format!("{SESSION_COOKIE}={text};");
+                    let is_copy = response
+                        .set_cookies
+                        .iter()
+                        .any(|header| header.starts_with(&own));
+                    assert!(text.is_empty() || is_copy, "a spare has another token");
                 }
                 _ => delivery.bypass_cookie = Some((pair.to_owned(), max_age.unwrap())),
             }

@@ -226,7 +226,12 @@ impl Player<'_> {
                 self.refreshed(Device::Thief, number, &response).map(drop)
             }
             Form::Cookie | Form::AccessToken | Form::Stream => {
-                self.client(Device::Thief).credential = Some(number);
+                // A spare must open exactly what the cookie does.
+                let uses_spare = (number + self.machine) % 2 == 1;
+                let thief = self.client(Device::Thief);
+                thief.credential = Some(number);
+                thief.uses_spare = uses_spare;
+
                 let reply = self.request(Device::Thief, Route::Get, no_op).await?;
                 self.expect_page("a page", &reply).map(drop)
             }
