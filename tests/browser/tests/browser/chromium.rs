@@ -95,6 +95,13 @@ impl Chromium {
         Self::launch(self.profile, self.flags).await
     }
 
+    /// Like [`restart`](Self::restart), but the browser gets no time to save anything.
+    pub(crate) async fn crash(mut self) -> Self {
+        self.browser.kill().await.expect("a process").unwrap();
+        self.handler.abort();
+        Self::launch(self.profile, self.flags).await
+    }
+
     async fn quit(&mut self) {
         self.browser.close().await.expect("it closes");
         self.browser.wait().await.expect("it ends");
@@ -271,6 +278,14 @@ impl Tab {
         // That of a known browser belongs to no session, and outlasts them all.
         let mut cookies = response.result.cookies;
         cookies.retain(|cookie| !cookie.name.ends_with("-known"));
+
+        // A spare is left out as long as it only repeats the session's cookie.
+        let all = cookies.clone();
+        cookies.retain(|cookie| {
+            let name = cookie.name.rsplit_once('-').map(|(name, _)| name);
+            let is_repeated = |own: &Cookie| Some(&*own.name) == name && own.value == cookie.value;
+            !all.iter().any(is_repeated)
+        });
         cookies
     }
 
