@@ -33,6 +33,11 @@ pub(crate) fn planted() -> Vec<Planted> {
             &["clause_11_the_oldest_is_the_one_that_signed_in_first"],
         ),
         caught(
+            "TakesTheAbandonedForUsed",
+            || admitting(takes_the_abandoned_for_used),
+            &["clause_11_an_abandoned_session_goes_before_older_ones"],
+        ),
+        caught(
             "NeverRefuses",
             || admitting(never_refuses),
             &["clause_11_one_too_many_is_refused_and_changes_nothing"],
@@ -188,6 +193,12 @@ fn ends_the_newest(attempt: &Attempt<'_>) -> Ended {
 fn ends_the_least_recently_used(attempt: &Attempt<'_>) -> Ended {
     attempt.seeing(&seen_otherwise(attempt.live, |header| {
         header.created_at = header.last_seen_at;
+    }))
+}
+
+fn takes_the_abandoned_for_used(attempt: &Attempt<'_>) -> Ended {
+    attempt.seeing(&seen_otherwise(attempt.live, |header| {
+        header.last_seen_at = attempt.now;
     }))
 }
 
