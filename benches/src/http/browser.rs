@@ -89,8 +89,10 @@ impl Browser {
     /// Takes the value of a `Set-Cookie` header.
     pub(super) fn keep(&mut self, set_cookie: &str) {
         let cookie = set_cookie.split(';').next().unwrap().trim();
-        let (name, _) = cookie.split_once('=').unwrap();
-        self.0.insert(name.to_owned(), cookie.to_owned());
+        match cookie.split_once('=').unwrap() {
+            (name, "") => self.0.remove(name),
+            (name, _) => self.0.insert(name.to_owned(), cookie.to_owned()),
+        };
     }
 
     /// Lets the cookie expire that bypasses `Cached` for some seconds after a change.
