@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Checked, End, Kind, Model, Moment, Proof, SessionNo, Truth, ensure};
+use super::{Checked, CredentialNo, End, Kind, Model, Moment, Proof, SessionNo, Truth, ensure};
 use crate::moves::{Claims, Device, Factor, Login, Names, User};
-use crate::setup::{Feature, Lifetime, MINUTE, Storage};
+use crate::setup::{Feature, Lifetime, MINUTE, SECOND, Storage};
 
 const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
 
@@ -275,6 +275,15 @@ impl Model<'_> {
             self.end_silently(s, Truth::Yes, "the limit");
         }
         Ok(())
+    }
+
+    /// Whether a sign-in has copied a credential's session at most a second before this request.
+    pub(crate) fn is_just_replaced(&self, c: CredentialNo) -> bool {
+        let arrived = self.held_since.unwrap_or(self.now.earliest);
+        self.sessions.iter().any(|session| {
+            session.replaces == Some(self.credentials[c].session)
+                && arrived < session.began.latest + SECOND
+        })
     }
 
     /// Whether a session may be an hour old, and have been used only in its first minute.

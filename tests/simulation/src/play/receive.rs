@@ -24,6 +24,12 @@ impl Player<'_> {
     pub(super) fn receive<T>(&mut self, exchange: Exchange<T>) -> Checked<Reply<T>> {
         self.excuse_displaced_proof(&exchange);
         let mut outcome = self.outcome(&exchange.response)?;
+        // E52. Such a write may still have reached the session that stays behind.
+        let is_just_replaced = |credential| self.model.is_just_replaced(credential);
+        let is_too_late = exchange.presented.is_some_and(is_just_replaced);
+        if is_too_late && outcome == Outcome::Refused("ended".to_owned()) {
+            outcome = Outcome::Failed;
+        }
         let revoked = exchange.presented.map_or(End::NEVER, |credential| {
             self.model.revocation_of(credential)
         });
