@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::live::Live;
 use super::reserved::{self, SUCCESSOR};
 use crate::id::SessionId;
 use crate::session::presented::Presented;
+use crate::session::sessions::Sessions;
 use crate::store::record::Record;
+use crate::store::{ApplyOutcome, Change};
 use crate::time::Timestamp;
 
 /// The time for which writes are refused. It covers the way to the browser and back, but is over
@@ -39,5 +42,24 @@ impl Successor {
         !request.is_safe
             && arrived_at < self.copied_at + ROUND_TRIP
             && request.route() != self.route
+    }
+}
+
+impl Sessions {
+    /// Reads the previous session of a sign-in for the last time, in one step with the entry that
+    /// has later writes refused.
+    pub(crate) async fn name_successor(
+        &self,
+        previous: &Live,
+        successor: &Successor,
+    ) -> Option<Record> {
+        let change = Change::new().set_reserved(SUCCESSOR, successor).ok()?;
+        let applying = self
+            .store()
+            .apply(previous.id, &change, Some(&previous.record));
+        match applying.await.ok()? {
+            ApplyOutcome::Applied { previous, .. } => Some(previous),
+            ApplyOutcome::Conflict | ApplyOutcome::Absent => None,
+        }
     }
 }
