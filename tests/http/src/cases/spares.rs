@@ -15,6 +15,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_spare_has_the_attributes_of_the_cookie,
         a_program_and_an_image_get_one_cookie,
         a_spare_counts_only_beside_the_cookie,
+        no_spare_undoes_a_sign_out_on_a_server_of_the_last_release,
         the_spares_of_a_former_form_are_removed_with_it,
         each_layer_has_spares_of_its_own,
         a_server_with_a_wrong_host_leaves_the_users_cookie_alone,
@@ -69,6 +70,28 @@ async fn a_spare_counts_only_beside_the_cookie(given: Given) {
     assert_eq!(browser.user(&world).await, "anonymous");
 }
 
+/// SECURITY 35
+async fn no_spare_undoes_a_sign_out_on_a_server_of_the_last_release(given: Given) {
+    let world = given.world().await;
+    let mut browser = Browser::default();
+    let clicks = [browser.request(), browser.request()];
+    for click in clicks {
+        browser.receive(&world.play(click, as_alice).await);
+    }
+
+    // That server ends only the cookie's session, and begins a visitor's for its flash message.
+    world
+        .play(with(post("/"), &browser.cookie()), sign_out)
+        .await;
+    browser.jar.store([format!("{};", world.visitor().await)]);
+    assert_eq!(browser.user(&world).await, "anonymous");
+
+    // Neither does the first click's spare count once this release has set a cookie.
+    browser.play(&world, renew).await;
+    assert_eq!(browser.user(&world).await, "anonymous");
+    assert_eq!(browser.cookie_names().len(), 2);
+}
+
 async fn the_spares_of_a_former_form_are_removed_with_it(given: Given) {
     let former = PreviousCookie::new("sid").with_domain("example.com");
     let cookie = CookieOptions::new().with_former(former).build().unwrap();
@@ -103,7 +126,7 @@ async fn each_layer_has_spares_of_its_own(given: Given) {
     // Alice's token is no better as the administrator's spare than as their cookie.
     let planted = browser
         .cookie()
-        .replace("__Host-id", "__Secure-admin-0123abcd");
+        .replace("__Host-id", "__Secure-admin-2d711642");
     let cookies = format!("__Secure-admin=x; {planted}");
     assert_eq!(world.visit("/admin/me", &cookies).await.status(), 401);
 

@@ -15,7 +15,8 @@ use crate::setup::MINUTE;
 use crate::world::former;
 
 pub(super) const SESSION_COOKIE: &str = "__Host-id";
-const SPARE: &str = "__Host-id-0123abcd";
+/// The name for the spare of the worthless cookie `x`.
+const SPARE: &str = "__Host-id-2d711642";
 
 #[derive(Default)]
 pub(super) struct Client {
