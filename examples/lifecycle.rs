@@ -76,7 +76,7 @@ pub async fn show_life(url: &str, out: &mut impl Write) -> Result<(), BoxError> 
         describe(&sessions, &mut token).await?
     )?;
 
-    let life = Duration::from_secs(5 * 60);
+    let life = Duration::from_mins(5);
     let shorten = async |session: SessionHandle| session.expire_within(life).await;
     sessions.run(&mut token, shorten).await?;
     writeln!(

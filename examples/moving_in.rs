@@ -28,7 +28,7 @@ use session_tower::{
 };
 
 /// Django's `SESSION_COOKIE_AGE`, or the most that it passes to `set_expiry`, if that is longer.
-const LIFETIME: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+const LIFETIME: Duration = Duration::from_hours(14 * 24);
 
 /// The reply of the old application.
 #[derive(serde::Deserialize)]

@@ -35,6 +35,6 @@ async fn a_user_who_does_nothing_for_half_an_hour_signs_in_again() {
     let alice = app.signed_in(1).await;
     assert_eq!(alice.get("/me").await.text(), "Hello, user 1!");
 
-    clock.advance(Duration::from_secs(31 * 60));
+    clock.advance(Duration::from_mins(31));
     assert_eq!(alice.get("/me").await.status(), 401);
 }

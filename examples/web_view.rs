@@ -28,7 +28,7 @@ use session_tower::{
     web_view_page,
 };
 
-const MONTH: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const MONTH: Duration = Duration::from_hours(30 * 24);
 
 #[derive(Deserialize)]
 struct User {

@@ -40,7 +40,7 @@ fn operation_lines(rows: &[&Row]) -> String {
         rows.iter()
             .find(|row| row.subject == subject && row.in_flight == in_flight)
     };
-    let cell = |number: Option<f64>| number.map(shown).unwrap_or_default();
+    let cell = |number: Option<f64>| number.map_or_default(shown);
 
     let mut lines = String::new();
     for (subject, _) in &subjects {

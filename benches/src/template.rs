@@ -1,5 +1,7 @@
 //! Sessions as an application makes them, with the entries that the session layer adds.
 
+use std::assert_matches;
+
 use session_core::store::record::{EntryName, SessionSecret};
 use session_core::store::{
     ApplyOutcome, Change, CreateOutcome, NewRecord, Record, SessionId, SessionStore, Shard,
@@ -32,7 +34,7 @@ impl Template {
             .with_entries(self.visitor.iter().cloned());
 
         let outcome = store.create(id, &record).await.unwrap();
-        assert!(matches!(outcome, CreateOutcome::Created(_)));
+        assert_matches!(outcome, CreateOutcome::Created(_));
     }
 
     /// Signs a user in, and records the first use of the cookie. `id` comes from [`id_for`].

@@ -122,7 +122,7 @@ impl IssuedToken {
             issuer,
             secret,
             key_set: tokens.key_set().to_owned(),
-            public_key: key.map_or_else(Vec::new, |key| key.public_key_raw().to_vec()),
+            public_key: key.map_or_default(|key| key.public_key_raw().to_vec()),
             tokens,
         }
     }

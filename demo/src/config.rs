@@ -223,7 +223,7 @@ impl Default for Config {
 impl Config {
     /// The lifetime of a session signed in with "Remember me": thirty days, whether the session is
     /// used or not.
-    pub(crate) const REMEMBERED: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+    pub(crate) const REMEMBERED: Duration = Duration::from_hours(30 * 24);
 
     /// Returns the store's URL as `sessions --store` takes it, if the store is an SQLite file.
     /// Other URLs may contain a password.

@@ -202,7 +202,7 @@ mod tests {
             let mut part = [0; 1 << 10];
             while client.read(&mut part).await.is_ok_and(|count| count > 0) {}
         });
-        let cut = timeout(Duration::from_secs(3_600), &mut served).await;
+        let cut = timeout(Duration::from_hours(1), &mut served).await;
         assert!(cut.is_err());
     }
 

@@ -27,7 +27,7 @@ use crate::problem::{Kind, Problem};
 /// The interval at which the record is read again, for changes that no feed reports.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The duration of one stream. The browser reconnects by itself.
-const STREAM_DURATION: Duration = Duration::from_secs(15 * 60);
+const STREAM_DURATION: Duration = Duration::from_mins(15);
 
 /// Opens the event stream of one panel. Without a session the response is 204, so that the browser
 /// does not reconnect.

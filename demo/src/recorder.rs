@@ -18,7 +18,7 @@ const GAUGE_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The time between two renderings that nobody reads. Only a rendering frees old gauges and the
 /// samples of histograms, so a server that nobody scrapes would grow without bound.
-const DRAIN_EVERY: Duration = Duration::from_secs(60);
+const DRAIN_EVERY: Duration = Duration::from_mins(1);
 
 /// Returns the recorder of this process, and installs it the first time.
 pub(crate) fn install() -> &'static PrometheusHandle {

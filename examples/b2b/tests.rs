@@ -63,7 +63,7 @@ impl World {
     }
 
     fn wait(&self, minutes: u64) {
-        self.clock.advance(Duration::from_secs(minutes * 60));
+        self.clock.advance(Duration::from_mins(minutes));
     }
 
     async fn sam_as_alice(&self) -> TestClient {

@@ -54,7 +54,7 @@ impl Granted {
         Self {
             access_token: tokens.access_token().clone(),
             refresh_token: tokens.refresh_token().cloned(),
-            expires_at: now + tokens.expires_in().unwrap_or(Duration::from_secs(300)),
+            expires_at: now + tokens.expires_in().unwrap_or(Duration::from_mins(5)),
         }
     }
 }

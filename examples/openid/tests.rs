@@ -177,7 +177,7 @@ async fn bff_signs_in_from_another_site_and_only_a_refused_refresh_signs_out() {
     assert_eq!(browser.get("/api").await.json::<Value>()["sub"], "alice");
 
     server.stop();
-    clock.advance(Duration::from_secs(300));
+    clock.advance(Duration::from_mins(5));
     assert_eq!(browser.get("/api").await.status(), 502);
 
     server.restart();
@@ -415,7 +415,7 @@ async fn bff_spends_a_refresh_token_once_and_keeps_it_unless_it_is_rotated() {
         .await;
 
     for (spent, next) in [("1", Some("2")), ("2", None), ("2", None)] {
-        clock.advance(Duration::from_secs(300));
+        clock.advance(Duration::from_mins(5));
         provider.grant_once(json!({ "refresh_token": next }));
 
         for reply in join_all((0..5).map(|_| browser.get("/api"))).await {
@@ -434,6 +434,6 @@ async fn bff_without_a_refresh_token_works_until_the_access_token_expires() {
     provider.sign_in(&browser, json!({})).await;
     assert_eq!(browser.get("/api").await.status(), 200);
 
-    clock.advance(Duration::from_secs(300));
+    clock.advance(Duration::from_mins(5));
     assert_eq!(browser.get("/api").await.status(), 401);
 }

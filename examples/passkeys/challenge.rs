@@ -11,7 +11,7 @@ use webauthn_rs::prelude::Uuid;
 use super::app::Failure;
 
 /// webauthn-rs only tells the browser its timeout, and checks no time itself.
-pub const LIFETIME: Duration = Duration::from_secs(5 * 60);
+pub const LIFETIME: Duration = Duration::from_mins(5);
 const MAX_CHALLENGES: usize = 8;
 
 /// The unanswered challenges of one kind, newest first.

@@ -32,7 +32,7 @@ use session_tower::{BoxError, SessionLayer, Sessions, Site, Timeouts, TokenForma
 use self::app::App;
 use self::db::Db;
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// An answer has a few kilobytes at most.
 const MAX_BODY: usize = 32 << 10;

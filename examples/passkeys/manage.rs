@@ -19,10 +19,10 @@ use super::pages::{Reply, name_field, show};
 use super::registration::{self, Credential, NameForm, Options};
 
 /// For this long after a passkey was used, the cookie alone can add or remove one, even if stolen.
-const TO_CHANGE: Duration = Duration::from_secs(5 * 60);
+const TO_CHANGE: Duration = Duration::from_mins(5);
 
 /// Shorter, so that users confirm before they type, and not after.
-const TO_OPEN: Duration = Duration::from_secs(3 * 60);
+const TO_OPEN: Duration = Duration::from_mins(3);
 
 /// Each has the name of the new passkey.
 const ADDITIONS: Challenges<(PasskeyRegistration, String)> = Key::new("new-passkeys");

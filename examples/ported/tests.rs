@@ -80,7 +80,7 @@ async fn ported_sqlite_refuses_a_password_that_is_changed_during_the_sign_in() {
         let browser = app.client();
         let old = [("username", "ferris"), ("password", "hunter42")];
         let both = async { tokio::join!(browser.post("/login", &old), change_password) };
-        let hang = Duration::from_secs(300);
+        let hang = Duration::from_mins(5);
         tokio::time::timeout(hang, both).await.unwrap();
         let status = browser.get("/").await.status();
         assert_eq!(status, 401, "changed at {verb:?}, done: {is_done}");

@@ -29,9 +29,9 @@ async fn both_applications_see_the_same_user_while_routes_move() {
     let clock = ManualClock::default();
     let store = MemoryStore::builder().clock(clock.clone()).build();
     // A development site renews no cookie unless it is told to.
-    let timeouts = Timeouts::default().with_renewal(Duration::from_secs(15 * 60));
+    let timeouts = Timeouts::default().with_renewal(Duration::from_mins(15));
     let sessions = Sessions::builder(store).timeouts(timeouts).build();
-    let wait = move || async move { clock.advance(Duration::from_secs(20 * 60)) };
+    let wait = move || async move { clock.advance(Duration::from_mins(20)) };
     let app = Router::new()
         .route("/sign-in", post(sign_in))
         .layer(SessionLayer::for_site(sessions.clone(), &site))

@@ -14,7 +14,7 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 use super::{chat, serve, site, stream};
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 
 /// Shorter than the time between two polls of `ended`.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -22,7 +22,7 @@ use store_memory::MemoryStore;
 use crate::KEY;
 use crate::tenants::{Db, Tenants, User, routes};
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 const RESET: LinkPurpose<User> = LinkPurpose::new("reset", MINUTE, |_| "alice@example.com");
 
 /// The example, with a few more routes, and the tenants `acme`, `acme2` and `beta`.

@@ -41,6 +41,6 @@ async fn an_idle_user_is_signed_out() {
     let alice = app.signed_in(1).await.with(cart::CART, &[7].into()).await;
     assert_eq!(alice.get("/").await.status(), 200);
 
-    clock.advance(Duration::from_secs(31 * 60));
+    clock.advance(Duration::from_mins(31));
     assert_eq!(alice.get("/").await.status(), 401);
 }

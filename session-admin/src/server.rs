@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of a request, which may name many sessions.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
 /// The timeout for writing a reply. Its reader may be a person with a pager.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+const WRITE_TIMEOUT: Duration = Duration::from_mins(10);
 /// The number of replies that are ready before the reader takes them.
 const BUFFERED_REPLIES: usize = 64;
 

@@ -10,7 +10,7 @@ use crate::random;
 use crate::time::Timestamp;
 
 /// The time for which a ticket is valid, by default.
-pub const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
+pub const TICKET_LIFE: Duration = Duration::from_mins(10);
 
 /// The entry that holds a ticket between the steps of a sign-in.
 pub(crate) const TICKET_ENTRY: &str = "session:ticket";

@@ -196,7 +196,7 @@ async fn a_dead_cookie_does_not_pass_for_the_new_one() {
     alone("a_dead_cookie_does_not_pass_for_the_new_one", async {
         let app = App::at("https://example.com");
         let dead = app.sign_in(app.form()).await;
-        app.clock.advance(Duration::from_secs(24 * 60 * 60));
+        app.clock.advance(Duration::from_hours(24));
 
         app.sign_in(app.form().header("cookie", &dead)).await;
         app.visit(app.page().header("cookie", &dead)).await;

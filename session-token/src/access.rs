@@ -14,7 +14,7 @@ use crate::error::InvalidToken;
 use crate::jws::{Object, present};
 
 /// The largest difference between the clocks of servers that is tolerated.
-pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(60);
+pub(crate) const CLOCK_SKEW: Duration = Duration::from_mins(1);
 
 /// The claims of a token to issue. Times are in seconds.
 #[derive(Serialize)]

@@ -135,6 +135,6 @@ impl Header {
 
 /// Returns the encoded header of the access tokens that a key signs.
 pub(crate) fn own_header(algorithm: &str, key_id: Option<&str>) -> String {
-    let kid = key_id.map_or_else(String::new, |id| format!(r#","kid":"{id}""#));
+    let kid = key_id.map_or_default(|id| format!(r#","kid":"{id}""#));
     URL_SAFE_NO_PAD.encode(format!(r#"{{"typ":"at+jwt","alg":"{algorithm}"{kid}}}"#))
 }

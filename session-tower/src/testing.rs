@@ -21,7 +21,7 @@
 //! let alice = app.signed_in("alice").await;
 //! assert_eq!(alice.get("/me").await.text(), "alice");
 //!
-//! clock.advance(Duration::from_secs(31 * 60));
+//! clock.advance(Duration::from_mins(31));
 //! assert_eq!(alice.get("/me").await.status(), 401);
 //! # });
 //! # Ok::<(), std::io::Error>(())

@@ -28,7 +28,7 @@ async fn a_session_in_another_store_of_the_process_is_noticed() {
 
     // Two applications can get the same logout token. Its record has the same id in both stores.
     let [shop, staff, _] = workers.clone().map(Sessions::new);
-    let life = Duration::from_secs(600);
+    let life = Duration::from_mins(10);
     assert!(shop.note_use("a logout token", life).await.unwrap());
     assert!(!staff.was_used("a logout token").await.unwrap());
     assert_eq!(Log::take(), "");

@@ -6,6 +6,7 @@
 #[path = "store/counting.rs"]
 mod counting;
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
@@ -177,7 +178,7 @@ async fn a_node_that_restarts_without_galera_is_refused_until_it_has_left_for_go
     node.kill();
     node.restart_with(&["wsrep-on=OFF", "wsrep-cluster-address="]);
     let loaded = after_outage(async || store.load(kept, Freshness::Source).await);
-    assert!(matches!(loaded.await, Ok(LoadOutcome::Live(_))));
+    assert_matches!(loaded.await, Ok(LoadOutcome::Live(_)));
 }
 
 /// ProxySQL sets `wsrep_sync_wait` on the node that gets a read only if the value is a number.

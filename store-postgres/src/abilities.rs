@@ -26,7 +26,7 @@ const STEP: usize = 256;
 const STEP_BYTES: i64 = 4 << 20;
 /// The time for which fences are kept beyond the life of a ticket, so that no ticket becomes valid
 /// again if the clock is set back by less.
-const MARGIN: Duration = Duration::from_secs(60 * 60);
+const MARGIN: Duration = Duration::from_hours(1);
 /// The number of pages that are counted at a time: 128 MiB, unless the server was built with
 /// another page size.
 const PART: i64 = 16 << 10;

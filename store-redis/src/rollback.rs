@@ -42,7 +42,7 @@ const SWEEP_PAUSE: Duration = Duration::from_secs(1);
 const CONFIRM_PAUSE: Duration = Duration::from_millis(1);
 
 /// The time between two warnings.
-const LOG_INTERVAL: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The sessions that have ended last.
 pub(crate) struct RecentEnds {

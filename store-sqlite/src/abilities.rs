@@ -15,7 +15,7 @@ use crate::store::SqliteStore;
 const STEP: usize = 64;
 /// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less
 /// than this, no revoked ticket becomes valid again.
-const MARGIN: Duration = Duration::from_secs(60 * 60);
+const MARGIN: Duration = Duration::from_hours(1);
 
 /// Removes expired sessions. A call also removes tombstones, and fences that are
 /// older than any valid ticket. The file keeps its size, and new sessions reuse the space.

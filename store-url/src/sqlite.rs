@@ -52,7 +52,7 @@ fn file(url: &str) -> String {
         return path.to_owned();
     }
 
-    let path = path.strip_prefix("//").unwrap_or(path);
+    let path = path.trim_prefix("//");
     let path = path.split_once('?').map_or(path, |(path, _)| path);
     local_path(&percent_decode_str(path).decode_utf8_lossy()).to_owned()
 }

@@ -45,7 +45,7 @@ pub(super) struct Echo {
 
 impl Echo {
     fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", String::as_str)
+        self.headers.get(name).map_or_default(String::as_str)
     }
 }
 
@@ -96,7 +96,7 @@ async fn a_client_keeps_every_cookie_until_it_expires_or_the_browser_closes() {
     assert_eq!(cookies_of(&client).await, "brief=1; lasting=2; plain=3");
     assert_eq!(cookies_of(&app.client()).await, "");
 
-    clock.advance(Duration::from_secs(60));
+    clock.advance(Duration::from_mins(1));
     assert_eq!(cookies_of(&client).await, "lasting=2; plain=3");
     client.close();
     assert_eq!(cookies_of(&client).await, "lasting=2");
@@ -108,7 +108,7 @@ async fn a_sign_in_ends_in_time_and_when_the_browser_closes() {
     let app = start(MemoryStore::builder().clock(clock.clone()).build());
     let alice = app.signed_in("alice").await;
     assert_eq!(alice.get("/orders").await.text(), "alice");
-    clock.advance(Duration::from_secs(31 * 60));
+    clock.advance(Duration::from_mins(31));
     assert_eq!(alice.get("/orders").await.status(), 401);
 
     let alice = app.signed_in("alice").await;

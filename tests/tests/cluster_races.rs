@@ -18,7 +18,7 @@ use test_support::cluster;
 
 const NUMBER: Key<usize> = Key::new("number");
 const RESET: LinkPurpose<User> =
-    LinkPurpose::new("reset", Duration::from_secs(3_600), |user| &user.email);
+    LinkPurpose::new("reset", Duration::from_hours(1), |user| &user.email);
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
 
 /// The wrong outcomes: lost increments, and otherwise rounds.

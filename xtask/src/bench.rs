@@ -9,7 +9,7 @@ use crate::tools::{MARIADB, POSTGRES, REDIS, VALGRIND, VALKEY};
 use crate::workspace::Workspace;
 
 /// The timeout of a whole run, including the build with other projects' stores.
-pub(crate) const LIMIT: Duration = Duration::from_secs(60 * 60);
+pub(crate) const LIMIT: Duration = Duration::from_hours(1);
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]

@@ -11,7 +11,7 @@ use crate::workspace::Workspace;
 /// The branches into which a change may be merged. The first that exists counts.
 const BRANCHES: [&str; 4] = ["origin/HEAD", "origin/main", "main", "HEAD"];
 
-const GIT_LIMIT: Duration = Duration::from_secs(60);
+const GIT_LIMIT: Duration = Duration::from_mins(1);
 
 /// The packages that differ from the merge base, with uncommitted changes and new files.
 ///

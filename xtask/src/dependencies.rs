@@ -6,7 +6,7 @@ use crate::process;
 use crate::steps::{Context, Report};
 
 /// The timeout for fetching the advisory database and checking against it.
-const ADVISORIES_LIMIT: Duration = Duration::from_secs(120);
+const ADVISORIES_LIMIT: Duration = Duration::from_mins(2);
 
 /// Licences and sources of everything, tests included; and the edges between crates, where a
 /// crate's own tests may use what the crate itself may not.

@@ -13,7 +13,7 @@ use crate::workspace::Workspace;
 const MOST: usize = 28;
 
 /// The timeout for resolving the dependencies of an application.
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_mins(2);
 
 /// The dependencies of an application without sessions.
 const WITHOUT: &str = r#"

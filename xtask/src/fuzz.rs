@@ -26,7 +26,7 @@ const SHORT: Duration = Duration::from_secs(10);
 
 /// The timeout of a call beyond what it was asked for: to read the inputs that are there, and
 /// for the last one.
-const AROUND: Duration = Duration::from_secs(5 * 60);
+const AROUND: Duration = Duration::from_mins(5);
 
 /// Runs it; `true` when no input broke anything.
 ///
@@ -36,7 +36,7 @@ const AROUND: Duration = Duration::from_secs(5 * 60);
 pub(crate) fn run(options: &Options) -> Result<bool, String> {
     let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let context = Context::new(Workspace::load()?, Tier::Release, cores);
-    let time = Duration::from_secs(60) * options.minutes;
+    let time = Duration::from_mins(1) * options.minutes;
     let report = fuzz(&context, options.target.as_deref(), time)?;
     for failure in &report.failures {
         println!("{failure}");

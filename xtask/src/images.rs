@@ -66,7 +66,7 @@ const LABEL: &str = "session-test.inputs";
 const ANSWER: Duration = Duration::from_secs(10);
 
 /// The timeout for packing or importing an image of some 70 MB.
-const WORK: Duration = Duration::from_secs(5 * 60);
+const WORK: Duration = Duration::from_mins(5);
 
 /// Checks that a Docker engine answers.
 ///

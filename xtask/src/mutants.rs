@@ -82,7 +82,7 @@ pub(crate) struct Options {
 }
 
 /// The timeout of a build, and of a run.
-const LIMIT: Duration = Duration::from_secs(15 * 60);
+const LIMIT: Duration = Duration::from_mins(15);
 
 /// Tests every mutant: whether all were caught.
 ///

@@ -17,7 +17,7 @@ use crate::steps::{Context, Report};
 use crate::workspace::Workspace;
 
 /// The timeout of a cold build and the tests.
-const LIMIT: Duration = Duration::from_secs(60 * 60);
+const LIMIT: Duration = Duration::from_hours(1);
 
 /// A package and one of its dependencies, each in a certain version.
 type Edge = (PackageId, PackageId);

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The timeout of a program that is given no other. The slowest is a cold build.
-pub(crate) const LIMIT: Duration = Duration::from_secs(30 * 60);
+pub(crate) const LIMIT: Duration = Duration::from_mins(30);
 
 /// The interval between two looks at a running program.
 const TICK: Duration = Duration::from_millis(50);

@@ -21,7 +21,7 @@ use crate::tier::Tier;
 use crate::workspace::Workspace;
 
 /// The release tier has long builds and long simulations.
-const RELEASE_LIMIT: Duration = Duration::from_secs(3 * 60 * 60);
+const RELEASE_LIMIT: Duration = Duration::from_hours(3);
 
 /// A program that `cargo test` built.
 #[derive(Debug)]

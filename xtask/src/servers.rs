@@ -22,7 +22,7 @@ const SERVERS: [(&str, &str); 5] = [
 const PLACE: &str = "SESSION_TEST_SERVERS";
 
 /// The timeout for starting all of them: images may have to be fetched.
-const LIMIT: Duration = Duration::from_secs(10 * 60);
+const LIMIT: Duration = Duration::from_mins(10);
 
 /// A choice of servers.
 #[derive(Debug)]

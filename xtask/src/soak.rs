@@ -9,7 +9,7 @@ use crate::workspace::Workspace;
 
 /// The time that a run may take beyond what was asked for: to build, to start and to read every
 /// session.
-const AROUND: Duration = Duration::from_secs(20 * 60);
+const AROUND: Duration = Duration::from_mins(20);
 
 /// The options of `cargo xtask soak`.
 #[derive(Debug, clap::Args)]

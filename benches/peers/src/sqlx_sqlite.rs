@@ -34,7 +34,7 @@ pub(crate) async fn pool(setup: &Setup, name: &str, full: bool, settings: Settin
         .journal_mode(SqliteJournalMode::Wal)
         .synchronous(synchronous)
         // By default, calls fail if others keep the file busy for five seconds.
-        .busy_timeout(Duration::from_secs(60));
+        .busy_timeout(Duration::from_mins(1));
     settings.sqlite().connect_with(options).await.unwrap()
 }
 

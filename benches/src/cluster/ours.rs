@@ -1,5 +1,6 @@
 //! `store-cluster`.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::store::feed::FeedItem;
@@ -17,7 +18,7 @@ use crate::payload::{COUNTER, Payload};
 use crate::subject::Role;
 
 /// The timeout of calls, which may be slow on a machine with sixteen nodes.
-const LIMIT: Duration = Duration::from_secs(60);
+const LIMIT: Duration = Duration::from_mins(1);
 
 #[must_use]
 pub(super) fn store_cluster() -> ClusterContender {
@@ -104,8 +105,9 @@ impl Ours {
             .apply(self.id(number), change, None)
             .await
             .unwrap();
-        assert!(
-            matches!(applied, ApplyOutcome::Applied { .. }),
+        assert_matches!(
+            applied,
+            ApplyOutcome::Applied { .. },
             "a change was refused: {applied:?}"
         );
     }

@@ -10,7 +10,7 @@ use super::node::{NodeSetup, Reply, Request, Seen};
 use super::{ClusterContender, Run};
 
 /// The timeout of every command.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_mins(5);
 
 /// A node in another process, which ends when this is dropped.
 pub(super) struct Node {

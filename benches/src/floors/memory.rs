@@ -88,7 +88,7 @@ pub(crate) fn moka() -> Contender {
 
 struct EntryExpiry;
 
-const LIFE: Option<Duration> = Some(Duration::from_secs(1800));
+const LIFE: Option<Duration> = Some(Duration::from_mins(30));
 
 impl ::moka::Expiry<[u8; 16], Value> for EntryExpiry {
     fn expire_after_create(&self, _: &[u8; 16], _: &Value, _: Instant) -> Option<Duration> {

@@ -6,6 +6,7 @@
 //! locks, touches, renewals, retries, timeouts, events or metrics, and no write makes the browser
 //! bypass `Cached`.
 
+use std::assert_matches;
 use std::hint::black_box;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -63,13 +64,13 @@ async fn visit(store: &dyn SessionStore, request: Request, step: u64) -> Respons
         panic!("a session is gone");
     };
     let verdict = record.judge(&secret, arrived_at);
-    assert!(matches!(verdict, SecretVerdict::Accepted(_)));
+    assert_matches!(verdict, SecretVerdict::Accepted(_));
     let visits = step + serde_json::from_str::<u64>(record.get(COUNTER).unwrap()).unwrap();
     if step > 0 {
         let (name, value) = (COUNTER.parse().unwrap(), JsonText::encode(&visits).unwrap());
         let change = Change::new().set(name, value).presenting(secret);
         let outcome = store.apply(id, &change, Some(&record)).await.unwrap();
-        assert!(matches!(outcome, ApplyOutcome::Applied { .. }));
+        assert_matches!(outcome, ApplyOutcome::Applied { .. });
     }
     let mut response = visits.to_string().into_response();
     let headers = response.headers_mut();

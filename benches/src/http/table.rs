@@ -71,7 +71,7 @@ fn network_table(title: &str, rows: &[&SiteRow]) -> String {
 
         let rate = shown(median(&row.rounds).unwrap() / 1e3);
         let [p50, p99] = row.latency.unwrap().map(|seconds| shown(seconds * 1e6));
-        let instructions = row.instructions.map(shown).unwrap_or_default();
+        let instructions = row.instructions.map_or_default(shown);
         let _ = writeln!(
             rates,
             "| {site} | {rate} | {p50} | {p99} | {instructions} |"

@@ -29,7 +29,7 @@ use crate::users;
 /// The maximum number of sessions that are listed.
 const MAX_LISTED: usize = 1_000;
 /// The maximum duration of an injected store fault.
-const MAX_FAULT: Duration = Duration::from_secs(60);
+const MAX_FAULT: Duration = Duration::from_mins(1);
 
 pub(crate) fn routes() -> Router<App> {
     Router::new()

@@ -22,7 +22,7 @@ impl Node {
     /// Takes the node that was started by `url`.
     pub(crate) fn new(store: ClusterStore, url: &str) -> Self {
         let url = Url::parse(url).ok();
-        let cluster = url.as_ref().map_or("", Url::username).to_owned();
+        let cluster = url.as_ref().map_or_default(Url::username).to_owned();
         let name = url
             .and_then(|url| option(&url, "node"))
             .unwrap_or_else(|| store.address().to_string());

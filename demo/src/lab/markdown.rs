@@ -41,9 +41,8 @@ pub(super) fn render(markdown: &str, address: impl Fn(&str) -> String) -> String
                     }
                     _ => None,
                 };
-                let attribute = attribute.map_or_else(String::new, |(name, value)| {
-                    format!(" {name}=\"{}\"", escaped(&value))
-                });
+                let attribute = attribute
+                    .map_or_default(|(name, value)| format!(" {name}=\"{}\"", escaped(&value)));
 
                 let name = element(tag, open.last().map(String::as_str));
                 let start = format!("<{name}{attribute}>");

@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn a_duration_has_its_two_largest_units() {
-        assert_eq!(format_duration(Duration::from_secs(30 * 60)), "30 min");
+        assert_eq!(format_duration(Duration::from_mins(30)), "30 min");
         assert_eq!(format_duration(Duration::from_secs(43_199)), "11 h 59 min");
         assert_eq!(format_duration(Duration::from_secs(90_061)), "1 d 1 h");
         assert_eq!(format_duration(Duration::from_millis(250)), "250 ms");

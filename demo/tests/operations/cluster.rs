@@ -124,7 +124,7 @@ async fn a_node_of_another_cluster() {
 #[tokio::test]
 async fn a_node_with_a_wrong_clock() {
     let clock = ManualClock::default();
-    clock.set(SystemClock.now() + Duration::from_secs(60 * 60));
+    clock.set(SystemClock.now() + Duration::from_hours(1));
     let ahead = ClusterStore::builder("shop").clock(clock);
     assert_refusals_fire(ahead, "clock", "SessionClockWrong").await;
 }

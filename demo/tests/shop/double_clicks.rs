@@ -1,5 +1,7 @@
 //! Requests that are sent eight times at once. `shared_storage` runs these on two servers.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use reqwest::Response;
 use serde_json::json;
@@ -112,10 +114,7 @@ pub(crate) async fn api_calls_count_once(browser: &Browser) {
 fn assert_one_success(responses: &[Response]) {
     let mut statuses = Vec::from_iter(responses.iter().map(Response::status));
     statuses.retain(|status| !status.is_client_error());
-    assert!(
-        matches!(statuses[..], [status] if status.is_success()),
-        "{statuses:?}"
-    );
+    assert_matches!(statuses[..], [status] if status.is_success(), "{statuses:?}");
 }
 
 #[tokio::test]

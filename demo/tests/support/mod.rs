@@ -19,7 +19,7 @@ pub(crate) use test_servers::eventually;
 pub(crate) const HTML: &str = "text/html; charset=utf-8";
 
 /// The timeout of a single step of a test: a guard against hangs.
-pub(crate) const LIMIT: Duration = Duration::from_secs(60);
+pub(crate) const LIMIT: Duration = Duration::from_mins(1);
 
 const ADMIN_SOCKET: &str = "admin";
 

@@ -59,7 +59,7 @@ async fn until_logged(email: &str, text: &str) {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(Duration::from_secs(60), appears).await.expect(text);
+    timeout(Duration::from_mins(1), appears).await.expect(text);
 }
 
 #[tokio::test]
@@ -102,7 +102,7 @@ async fn a_server_with_too_many_connections_gets_the_same_mail_again() {
         mailer(mail("judy@example.com"));
 
         let refused = receive(&listener, refusal).await;
-        let retry = timeout(Duration::from_secs(60), receive(&listener, "250 ok\r\n"));
+        let retry = timeout(Duration::from_mins(1), receive(&listener, "250 ok\r\n"));
         assert_eq!(retry.await.expect("a retry"), refused);
     }
 }

@@ -1,5 +1,6 @@
 //! Two servers of the example, and browsers whose cookies can be copied.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -23,7 +24,7 @@ use crate::{example, second_factor};
 
 pub const HOST: &str = "app.test";
 pub const ORIGIN: &str = "https://app.test";
-pub const MINUTE: Duration = Duration::from_secs(60);
+pub const MINUTE: Duration = Duration::from_mins(1);
 
 pub const EXPIRED: &str = "has expired";
 pub const WRONG: &str = "could not accept this passkey";
@@ -209,7 +210,7 @@ impl Browser {
     /// The name that the start page shows.
     pub async fn user(&mut self) -> Option<String> {
         let page = self.visit("/").await;
-        assert!(matches!(page.status, 200 | 303), "{page:?}");
+        assert_matches!(page.status, 200 | 303, "{page:?}");
         let (_, rest) = page.text.split_once("<bdi>")?;
         Some(rest.split_once("</bdi>")?.0.to_owned())
     }

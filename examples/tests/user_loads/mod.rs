@@ -22,7 +22,7 @@ use tower::ServiceExt as _;
 use crate::KEY;
 
 const SITE: &str = "https://example.com";
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 const RESET: LinkPurpose<User> = LinkPurpose::new("reset", MINUTE, |user| &user.0);
 
 tokio::task_local! {

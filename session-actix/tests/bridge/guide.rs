@@ -10,7 +10,7 @@ use session_actix::bridge::{Bridge, OldCookie};
 use session_actix::{BoxError, SessionMiddleware, Sessions, Site};
 
 /// Your `state_ttl` or `session_ttl`; a day if you set none.
-const TTL: Duration = Duration::from_secs(24 * 60 * 60);
+const TTL: Duration = Duration::from_hours(24);
 
 #[actix_web::main]
 async fn main() -> Result<(), BoxError> {

@@ -1,5 +1,6 @@
 //! The command on the socket of a running application.
 
+use std::assert_matches;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -167,7 +168,7 @@ async fn a_slow_end_shows_its_progress() {
         .kill_on_drop(true)
         .spawn()
         .unwrap();
-    let shown = tokio::time::timeout(Duration::from_secs(60), async {
+    let shown = tokio::time::timeout(Duration::from_mins(1), async {
         let (reader, mut writer) = application.accept().await.unwrap().0.into_split();
         let request = BufReader::new(reader).lines().next_line().await.unwrap();
         assert!(request.unwrap().contains("everybody"));
@@ -194,7 +195,7 @@ async fn a_frozen_application_is_reported_while_the_command_waits() {
         .unwrap();
 
     let mut errors = BufReader::new(command.stderr.take().unwrap()).lines();
-    let notice = tokio::time::timeout(Duration::from_secs(60), errors.next_line());
+    let notice = tokio::time::timeout(Duration::from_mins(1), errors.next_line());
     let notice = notice.await.unwrap().unwrap().unwrap();
     assert!(notice.contains("still waiting"), "{notice}");
     assert!(command.try_wait().unwrap().is_none());
@@ -234,7 +235,7 @@ impl Users for Everybody {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_time_links_end_with_everybodys_sessions() {
     const MAIL: LinkPurpose<String> =
-        LinkPurpose::new("sign-in", Duration::from_secs(3600), String::as_str);
+        LinkPurpose::new("sign-in", Duration::from_hours(1), String::as_str);
     let folder = tempfile::tempdir().unwrap();
     let sessions = Sessions::builder(MemoryStore::new())
         .users(Everybody)
@@ -247,5 +248,5 @@ async fn one_time_links_end_with_everybodys_sessions() {
 
     run(&socket(folder.path(), "s"), &["end", "--all", "--yes"]);
     let checked = visitor.check_link(MAIL, &link).await;
-    assert!(matches!(checked, Err(SessionError::InvalidLink)));
+    assert_matches!(checked, Err(SessionError::InvalidLink));
 }

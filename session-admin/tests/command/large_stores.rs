@@ -26,7 +26,7 @@ const SESSIONS: usize = 3_000;
 const SIGNED_IN: usize = 300;
 const MAX_COMMITS: usize = SESSIONS / 50;
 const KEY: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 async fn filled(store: impl SessionStore) -> Sessions {
     let sessions = Sessions::builder(store).cleanup_interval(None).build();

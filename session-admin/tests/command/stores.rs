@@ -94,7 +94,7 @@ async fn in_a_cluster_of_two() {
     let node = async |seeds: Vec<String>| {
         let node = ClusterStore::builder("shop")
             .listen("127.0.0.1:0")
-            .timeout(Duration::from_secs(60))
+            .timeout(Duration::from_mins(1))
             .insecure_plaintext()
             .seeds(seeds.iter().map(String::as_str))
             .start()
@@ -139,7 +139,7 @@ async fn ending_all_fails_on_a_node_whose_clock_has_jumped_ahead() {
         .await
         .unwrap();
 
-    clock.advance(Duration::from_secs(3_600));
+    clock.advance(Duration::from_hours(1));
     let ended = run(
         &socket(folder.path(), "cluster.sock"),
         &["end", "--all", "--yes"],

@@ -29,7 +29,7 @@ const MAX_SKEW: Duration = Duration::from_secs(2);
 
 /// The age of the estimate at which a request queries the time again. Sign-ins and the cleanup
 /// usually come first.
-const OUTDATED: Duration = Duration::from_secs(10 * 60);
+const OUTDATED: Duration = Duration::from_mins(10);
 
 /// The timeout of a routine query for the store's time.
 const TIMEOUT: Duration = Duration::from_secs(1);

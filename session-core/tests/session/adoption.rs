@@ -1,5 +1,6 @@
 //! Sessions that move in from another system.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -298,7 +299,7 @@ async fn a_late_request_with_the_former_cookie_does_not_replace_a_renewed_one() 
     let late = site.request(&Jar::default(), "alice/laptop");
     assert!(late.subject().await.unwrap().is_some());
     let commit = site.world.answer(&late, &mut jar).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
     site.world.who(&mut jar).await;
     site.world.pass(31);
     assert!(!site.opens("alice/laptop").await);

@@ -1,5 +1,6 @@
 //! The application's clock is not the store's.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::store::{ClockSource, Record, SessionId, SessionStore as _, StoreFacts};
@@ -33,8 +34,9 @@ async fn a_revoked_cookie_is_refused_however_far_the_clock_is_behind() {
 
             assert_eq!(world.who(&mut copy.clone()).await, None, "{seconds} s");
             let refused = world.request(&copy).sign_out_everywhere().await;
-            assert!(
-                matches!(refused, Err(SessionError::NotSignedIn)),
+            assert_matches!(
+                refused,
+                Err(SessionError::NotSignedIn),
                 "{seconds} s: {refused:?}"
             );
             assert_eq!(world.who(&mut owner).await.as_deref(), Some("alice"));

@@ -1,5 +1,6 @@
 //! Bookkeeping beside a response: what is deferred, for how long, and what a loss does.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::{BoxFuture, join_all};
@@ -117,7 +118,7 @@ async fn edits_renewals_and_sign_outs_are_confirmed_before_the_response() {
     let session = world.request(&jar);
     session.id().await.unwrap();
     let commit = world.answer(&session, &mut jar).await;
-    assert!(matches!(commit.cookie, CookieAction::Set { .. }));
+    assert_matches!(commit.cookie, CookieAction::Set { .. });
 
     // The first use of the new cookie ends the old one, whatever becomes of deferred work.
     world.read(&mut jar, "cart").await;

@@ -1,5 +1,6 @@
 //! Confirmation, the second factor, and what a repeated sign-in keeps.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -12,7 +13,7 @@ use test_example::User;
 
 use crate::support::{Jar, World, assert_fails, at_most};
 
-const MONTH: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const MONTH: Duration = Duration::from_hours(30 * 24);
 
 type Settings = fn(SignIn<Verified>) -> SignIn<Verified>;
 
@@ -59,13 +60,13 @@ async fn a_confirmation_keeps_the_session_and_its_settings_and_revokes_earlier_c
     let session = world.request(&jar);
     session.confirm(&User::new("alice"), "otp").await.unwrap();
     let cookie = world.answer(&session, &mut jar).await.cookie;
-    assert!(matches!(
+    assert_matches!(
         cookie,
         CookieAction::Set {
             outlives_browser: true,
             ..
         }
-    ));
+    );
     let after = world.request(&jar).devices().await.unwrap().remove(0);
     assert_eq!((after.id, after.created_at), (before.id, before.created_at));
     assert_eq!(

@@ -1,5 +1,6 @@
 //! Decisions of the gate for credentials and records that no ordinary client brings about.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -46,7 +47,7 @@ async fn a_token_of_an_earlier_generation_can_only_sign_out() {
     assert_eq!(revoked.id().await.unwrap(), None);
     revoked.insert("n", &1).await.unwrap();
     let commit = world.answer(&revoked, &mut Jar::default()).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
     open(0).sign_out().await.unwrap();
     assert_eq!(world.who(&mut jar).await, None);
 }
@@ -90,7 +91,7 @@ async fn a_slow_second_submit_gets_no_more_than_its_minute() {
 async fn only_the_store_judges_the_timeouts_that_it_knows() {
     let world = World::new();
     let jar = world.signed_in("alice").await;
-    let ahead = ManualClock::at(world.clock.now() + Duration::from_secs(3600));
+    let ahead = ManualClock::at(world.clock.now() + Duration::from_hours(1));
     let server = world.restarted(|builder| builder.clock(ahead));
     assert!(server.request(&jar).id().await.unwrap().is_some());
 }

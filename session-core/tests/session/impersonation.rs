@@ -1,5 +1,6 @@
 //! Impersonation.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -175,7 +176,7 @@ async fn of_concurrent_impersonations_one_begins_whichever_response_comes_last()
         world.store.yield_by(seed);
         let mut results = join_all(requests.iter().map(|request| request.act_as("alice"))).await;
         results.retain(|result| !matches!(result, Err(SessionError::Conflict)));
-        assert!(matches!(results[..], [Ok(())]), "{results:?}");
+        assert_matches!(results[..], [Ok(())], "{results:?}");
 
         fastrand::Rng::with_seed(seed).shuffle(&mut requests);
         for request in &requests {

@@ -1,5 +1,6 @@
 //! Requests that take longer than their session would live without them.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::SessionError;
@@ -62,7 +63,7 @@ async fn a_second_tab_takes_no_rights_from_an_upload() {
         let subject = upload.keep_alive_during(handler).await;
         assert_eq!(subject.as_deref(), Some("alice"));
         let commit = world.answer(&upload, &mut tab).await;
-        assert!(matches!(commit.cookie, CookieAction::Keep));
+        assert_matches!(commit.cookie, CookieAction::Keep);
         assert_eq!(world.read(&mut tab, "n").await, Some(1));
     }
 }
@@ -89,7 +90,7 @@ async fn an_upload_whose_user_signs_out_meanwhile_ends_in_no_session() {
         let was_late = reads_first && wait == 0;
         assert_eq!(written.is_ok(), was_late, "{wait} {reads_first}");
         let commit = world.answer(&upload, &mut jar).await;
-        assert!(matches!(commit.cookie, CookieAction::Keep));
+        assert_matches!(commit.cookie, CookieAction::Keep);
         assert_eq!(upload.subject().await.unwrap(), None);
     }
 }
@@ -119,7 +120,7 @@ async fn an_upload_outlives_a_newer_sign_in_of_its_user_and_its_own_deadline() {
     let late = upload.insert("n", &1).await;
     assert!(late.is_ok(), "{late:?}");
     let commit = world.answer(&upload, &mut tab).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
     assert_eq!(world.who(&mut tab).await, None);
 }
 

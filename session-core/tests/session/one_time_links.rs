@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::support::{Jar, World, assert_fails, at_most};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
 const CONFIRM: LinkPurpose<User> = LinkPurpose::new("confirm", HOUR, |user| &user.email);
 

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
@@ -116,14 +117,14 @@ async fn a_former_secret_renews_nothing() {
     world.who(&mut new).await;
     let session = world.request(&old);
     assert_fails!(session.renew().await, Conflict);
-    assert!(matches!(
+    assert_matches!(
         session.commit(HandlerOutcome::Answered).await.cookie,
         CookieAction::Keep
-    ));
+    );
 }
 
 fn every_minute() -> World {
-    let timeouts = Timeouts::default().with_renewal(Duration::from_secs(60));
+    let timeouts = Timeouts::default().with_renewal(Duration::from_mins(1));
     World::with(|it| it.timeouts(timeouts))
 }
 
@@ -153,7 +154,7 @@ async fn an_anonymous_session_and_a_prefetch_are_never_renewed_automatically() {
     let mut jar = world.visitor_with("n", 1).await;
     world.pass(120);
     let commit = world.write(&mut jar, "n", 2).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
 
     world.sign_in(&mut jar, "alice").await;
     world.who(&mut jar).await;
@@ -163,7 +164,7 @@ async fn an_anonymous_session_and_a_prefetch_are_never_renewed_automatically() {
     let session = world.sessions.open(presented);
     session.subject().await.unwrap();
     let commit = session.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! `load_now` and `apply_now`. The other tests take them too, unless their script has a plan.
 
+use std::assert_matches;
+
 use async_trait::async_trait;
 use session_core::Sessions;
 use session_core::adapter::{CommitOutcome, HandlerOutcome};
@@ -42,7 +44,7 @@ async fn the_usual_request_needs_no_other_call() {
     let session = sessions.open(jar.presented());
     session.insert("n", &1).await.unwrap();
     let commit = session.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(commit.outcome, CommitOutcome::Done), "{commit:?}");
+    assert_matches!(commit.outcome, CommitOutcome::Done, "{commit:?}");
     assert!(commit.has_changed && !session.is_modified());
     assert_eq!(session.get("n").await.unwrap(), Some(1));
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
@@ -67,7 +69,7 @@ async fn an_edit_is_refused_if_its_cookie_was_revoked_since_the_load() {
     thief.insert("n", &1).await.unwrap();
     world.sign_out_others(&mut owner).await;
     let commit = thief.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(commit.outcome, CommitOutcome::Ended), "{commit:?}");
+    assert_matches!(commit.outcome, CommitOutcome::Ended, "{commit:?}");
     assert_eq!(world.read(&mut owner, "n").await, None);
 }
 

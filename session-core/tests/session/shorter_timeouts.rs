@@ -6,7 +6,7 @@ use session_core::{EventKind, LimitPolicy, SignIn, Timeouts};
 
 use crate::support::{Jar, World, at_most};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 fn long() -> World {
     World::with(|builder| builder.timeouts(Timeouts::new(100 * HOUR).with_idle(10 * HOUR)))

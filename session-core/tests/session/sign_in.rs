@@ -144,7 +144,7 @@ async fn remember_me_stays_remembered_after_writes_and_renewals() {
     let world = World::new();
     let mut jar = Jar::default();
     let session = world.request(&jar);
-    let month = Duration::from_secs(30 * 24 * 3600);
+    let month = Duration::from_hours(30 * 24);
     let remember = Timeouts::new(month).without_idle();
     session
         .sign_in(world.sign_in_as("alice").await.timeouts(remember))
@@ -162,7 +162,7 @@ async fn remember_me_stays_remembered_after_writes_and_renewals() {
     assert_eq!(world.request(&jar).expires_at().await.unwrap(), deadline);
     world
         .clock
-        .advance(month - Duration::from_secs(24 * 3600) - Duration::from_millis(1));
+        .advance(month - Duration::from_hours(24) - Duration::from_millis(1));
     assert_eq!(world.who(&mut jar).await.as_deref(), Some("alice"));
     world.clock.advance(Duration::from_millis(1));
     assert_eq!(world.who(&mut jar).await, None);

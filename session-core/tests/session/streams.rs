@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use crate::support::{Jar, World, assert_fails};
 
 async fn has_ended(stream: &SessionHandle) -> bool {
-    timeout(Duration::from_secs(60), stream.ended())
+    timeout(Duration::from_mins(1), stream.ended())
         .await
         .is_ok()
 }

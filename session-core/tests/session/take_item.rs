@@ -1,5 +1,7 @@
 //! `take_item` gives an item of a list to one caller. `take.rs` tests the steps that both share.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use session_core::adapter::{CookieAction, HandlerOutcome};
 use session_core::{JsonText, Key};
@@ -88,7 +90,7 @@ async fn an_absent_item_costs_no_write_and_creates_no_session() {
         assert_eq!(session.take_item(TABS, |_| false).await.unwrap(), None);
 
         let commit = session.commit(HandlerOutcome::Failed).await;
-        assert!(matches!(commit.cookie, CookieAction::Keep));
+        assert_matches!(commit.cookie, CookieAction::Keep);
         assert_eq!(world.store.calls(), expected);
     }
 }

@@ -7,8 +7,8 @@ use test_example::{Db, User};
 
 use crate::support::{Jar, World};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
-const MONTH: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
+const MONTH: Duration = Duration::from_hours(30 * 24);
 
 type Settings = fn(SignIn) -> SignIn;
 

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use session_core::adapter::{CommitOutcome, CookieAction, HandlerOutcome, SessionToken};
 use session_core::store::Shard;
 use session_core::store::record::SessionSecret;
@@ -91,7 +93,7 @@ async fn an_unreachable_store_is_an_error_and_sets_no_cookie() {
     world.store.fail(Verb::Load, Fault::Refused);
     assert_fails!(session.insert("n", &2).await, Store(_));
     let commit = session.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
 }
 
@@ -121,7 +123,7 @@ async fn a_record_of_a_newer_release_is_a_transient_error() {
     let refused = session.insert("n", &2).await;
     assert_fails!(refused, Store(_));
     let commit = session.commit(HandlerOutcome::Answered).await;
-    assert!(matches!(commit.cookie, CookieAction::Keep));
+    assert_matches!(commit.cookie, CookieAction::Keep);
     assert!(world.events().contains(&EventKind::Unreadable));
     assert_eq!(world.read(&mut jar, "n").await, Some(1));
 }
@@ -223,5 +225,5 @@ async fn a_commit_without_anything_to_do_is_done() {
         .request(&Jar::default())
         .commit(HandlerOutcome::Answered)
         .await;
-    assert!(matches!(commit.outcome, CommitOutcome::Done));
+    assert_matches!(commit.outcome, CommitOutcome::Done);
 }

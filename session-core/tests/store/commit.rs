@@ -1,6 +1,7 @@
 //! Deciding here and committing on a server, while others change the same sessions and the clocks
 //! differ.
 
+use std::assert_matches;
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -157,7 +158,7 @@ async fn the_times_in_a_record_are_those_of_the_server() {
         // Now its clock is known.
         let touch = set("a", "1").touch();
         let applied = commit::apply(&server, id, &touch, Some(&record), soon()).await;
-        assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
+        assert_matches!(applied, Ok(ApplyOutcome::Applied { .. }));
         assert_eq!(server.calls.load(Ordering::Relaxed), 3);
     }
 }
@@ -169,17 +170,17 @@ async fn no_call_is_refused_because_of_a_guess() {
     let mut server = Remote::new(0);
     let (id, old) = created(&server).await;
     let applied = commit::apply(&server, id, &set("a", "1"), Some(&old), soon()).await;
-    assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
+    assert_matches!(applied, Ok(ApplyOutcome::Applied { .. }));
     let guarded = set("b", "2").guarded_by(old.revision());
     let refused = commit::apply(&server, id, &guarded, Some(&old), soon()).await;
-    assert!(matches!(refused, Ok(ApplyOutcome::Conflict)));
+    assert_matches!(refused, Ok(ApplyOutcome::Conflict));
     let ended = old.apply(
         &Change::new().shorten(Duration::ZERO),
         old.created_at(),
         &Bounds::default(),
     );
     let applied = commit::apply(&server, id, &set("c", "3"), ended.as_ref().ok(), soon()).await;
-    assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
+    assert_matches!(applied, Ok(ApplyOutcome::Applied { .. }));
 
     server.facts.bounds.value_bytes = 1;
     let large = new().with_entries([(
@@ -187,7 +188,7 @@ async fn no_call_is_refused_because_of_a_guess() {
         JsonText::parse("[1]").unwrap(),
     )]);
     let taken = commit::create(&server, id, &large, soon()).await;
-    assert!(matches!(taken, Ok(CreateOutcome::Exists)));
+    assert_matches!(taken, Ok(CreateOutcome::Exists));
     let other = SessionId::generate(Shard::random());
     assert!(
         commit::create(&server, other, &large, soon())
@@ -205,7 +206,7 @@ async fn changes_that_collide_are_all_kept() {
         commit::apply(&server, id, &change, Some(&record), soon()).await
     });
     for applied in join_all(changes).await {
-        assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
+        assert_matches!(applied, Ok(ApplyOutcome::Applied { .. }));
     }
     let LoadOutcome::Live(record) = server.load(id).await else {
         panic!("it lives");
@@ -231,7 +232,7 @@ async fn a_limit_holds_among_sign_ins_at_the_same_time() {
         commit::sign_in(&server, &ticket, id, &new(), Some(limit), soon()).await
     });
     for outcome in join_all(sign_ins).await {
-        assert!(matches!(outcome, Ok(SignInOutcome::Admitted { .. })));
+        assert_matches!(outcome, Ok(SignInOutcome::Admitted { .. }));
     }
     let live = server
         .state

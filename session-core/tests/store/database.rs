@@ -1,5 +1,6 @@
 //! Stores on a database that fails, is silent, or holds rows that cannot be read.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::num::NonZero;
@@ -80,7 +81,7 @@ impl Table {
                 Ok(())
             }
             Fault::TakesAMinute => {
-                self.clock.advance(Duration::from_secs(60));
+                self.clock.advance(Duration::from_mins(1));
                 Ok(())
             }
         }
@@ -176,7 +177,7 @@ fn new_record() -> NewRecord {
 pub(crate) async fn create(store: &impl SessionStore) -> SessionId {
     let id = SessionId::generate(Shard::random());
     let created = store.create(id, &new_record()).await.unwrap();
-    assert!(matches!(created, CreateOutcome::Created(_)));
+    assert_matches!(created, CreateOutcome::Created(_));
     id
 }
 
@@ -185,7 +186,7 @@ pub(crate) async fn sign_in(store: &impl SessionStore, name: &str) -> SessionId 
     let ticket = store.ticket(&subject).await.unwrap();
     let id = SessionId::generate(store.facts().sharding.shard_of(&subject));
     let outcome = store.sign_in(&ticket, id, &new_record(), None).await;
-    assert!(matches!(outcome.unwrap(), SignInOutcome::Admitted { .. }));
+    assert_matches!(outcome.unwrap(), SignInOutcome::Admitted { .. });
     id
 }
 
@@ -376,7 +377,7 @@ async fn throttled_reads_that_hang_do_not_stop_the_others() {
     });
     let (first, second, third) = behind_changes(&store, &table, loads).await;
     assert!(first.is_err() && second.is_err());
-    assert!(matches!(third, Ok(Ok(LoadOutcome::Live(_)))));
+    assert_matches!(third, Ok(Ok(LoadOutcome::Live(_))));
 }
 
 #[tokio::test]
@@ -398,13 +399,13 @@ async fn the_number_of_sessions_is_exact_if_they_are_few_and_otherwise_estimated
 #[tokio::test]
 async fn a_removal_that_failed_is_a_problem_only_until_the_next_one_works() {
     let (store, table) = store();
-    let timeouts = Timeouts::new(Duration::from_secs(60)).without_idle();
+    let timeouts = Timeouts::new(Duration::from_mins(1)).without_idle();
     let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
     store
         .create(SessionId::generate(Shard::random()), &record)
         .await
         .unwrap();
-    table.clock.advance(Duration::from_secs(60));
+    table.clock.advance(Duration::from_mins(1));
     let pause = Duration::from_millis(1);
     let sessions = Sessions::builder(store)
         .cleanup_interval(Some(pause))
@@ -430,12 +431,12 @@ async fn a_database_can_choose_the_kind_of_error() {
 async fn a_session_that_expired_during_the_wait_for_the_lock_stays_expired() {
     let (store, table) = store();
     let id = SessionId::generate(Shard::random());
-    let timeouts = Timeouts::new(Duration::from_secs(60)).without_idle();
+    let timeouts = Timeouts::new(Duration::from_mins(1)).without_idle();
     let record = NewRecord::new(SessionSecret::generate().hash(), timeouts);
     store.create(id, &record).await.unwrap();
     *table.fault.lock() = Some((Method::Begin, 0, Fault::TakesAMinute));
     let outcome = store.apply(id, &set().touch(), None).await.unwrap();
-    assert!(matches!(outcome, ApplyOutcome::Absent));
+    assert_matches!(outcome, ApplyOutcome::Absent);
 }
 
 #[tokio::test]
@@ -467,7 +468,7 @@ async fn a_row_that_cannot_be_read_hides_no_other_and_can_be_ended_and_purged() 
     expected.sort();
     assert_eq!(ended, expected);
     let other = create(&store).await;
-    table.clock.advance(Duration::from_secs(24 * 60 * 60));
+    table.clock.advance(Duration::from_hours(24));
     let purged = store.purge_expired(10).await.unwrap();
     assert_eq!(
         purged.iter().map(|(id, _)| *id).collect::<Vec<_>>(),
@@ -483,7 +484,7 @@ async fn a_purge_that_fails_midway_returns_what_it_removed() {
     for _ in 0..50 {
         create(&store).await;
     }
-    table.clock.advance(Duration::from_secs(24 * 60 * 60));
+    table.clock.advance(Duration::from_hours(24));
     *table.fault.lock() = Some((Method::Remove, 1, Fault::Fails));
     let removed = store.purge_expired(100).await.unwrap().len();
     assert!((1..50).contains(&removed), "{removed}");
@@ -502,7 +503,7 @@ async fn names_that_differ_in_case_are_two_users() {
     let alice = Subject::new("alice").unwrap();
     assert_eq!(store.revoke(&alice, None).await.unwrap(), [mine]);
     let other = store.load(other, Freshness::Source).await.unwrap();
-    assert!(matches!(other, LoadOutcome::Live(_)));
+    assert_matches!(other, LoadOutcome::Live(_));
 }
 
 #[tokio::test]
@@ -523,7 +524,7 @@ async fn lists_and_limits_need_only_the_beginning_of_each_row() {
         let ticket = store.ticket(&alice).await.unwrap();
         let id = SessionId::generate(store.facts().sharding.shard_of(&alice));
         let outcome = store.sign_in(&ticket, id, &record, limit).await.unwrap();
-        assert!(matches!(outcome, SignInOutcome::Admitted { .. }));
+        assert_matches!(outcome, SignInOutcome::Admitted { .. });
         ids.push(id);
         // The limit ends the oldest one.
         table.clock.advance(Duration::from_secs(1));

@@ -17,7 +17,7 @@ use session_core::store::{
 
 use crate::database::{Method, Table, Work, create, is_set, set, sign_in};
 
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// A table that reports conflicts on demand, and measures its transactions.
 #[derive(Clone, Debug, Default)]

@@ -21,7 +21,7 @@ use crate::client::{Client, Phone, Server};
 use crate::table::{Credential, Ending};
 
 const SECRET: &str = "b5c8f1d7e60294a3385de1c97a4f0b26cc13798ed4520f6ab1e83d75940a2f6c";
-pub(crate) const MINUTE: Duration = Duration::from_secs(60);
+pub(crate) const MINUTE: Duration = Duration::from_mins(1);
 /// A timeout that passes before any credential expires by itself.
 pub(crate) const SHORT: Duration = Duration::from_secs(20);
 pub(crate) const BY_MAIL: LinkPurpose<User> =

@@ -2,6 +2,7 @@
 
 use session_core::{SessionHandle, SignIn, Timeouts};
 use session_http::{CookieLifetime, CookieOptions, InvalidCookie, SameSite, SessionCookie, Sticky};
+use std::assert_matches;
 use std::time::Duration;
 
 use crate::world::{
@@ -154,10 +155,7 @@ fn http_prefixes_need_secure_and_http_only_and_one_the_host_too() {
 fn what_a_browser_would_drop_is_refused_when_built() {
     let named = |len: usize| CookieOptions::new().with_name("n".repeat(len)).build();
     assert!(named(4000).is_ok());
-    assert!(matches!(
-        named(4096),
-        Err(InvalidCookie::TooLong { max: 4096, .. })
-    ));
+    assert_matches!(named(4096), Err(InvalidCookie::TooLong { max: 4096, .. }));
     let at = |len: usize| {
         CookieOptions::new()
             .with_name("id")
@@ -165,10 +163,7 @@ fn what_a_browser_would_drop_is_refused_when_built() {
             .build()
     };
     assert!(at(1024).is_ok());
-    assert!(matches!(
-        at(1025),
-        Err(InvalidCookie::TooLong { max: 1024, .. })
-    ));
+    assert_matches!(at(1025), Err(InvalidCookie::TooLong { max: 1024, .. }));
 }
 
 /// SECURITY 12
@@ -372,7 +367,7 @@ async fn the_cookie_of_a_sign_in_ends_with_the_browser_unless_it_asks_to_be_reme
     };
     let (cookie, _) = sign_in(None).await;
     assert!(cookie.ends_with("; SameSite=Lax"), "{cookie}");
-    let month = Duration::from_secs(30 * 24 * 3600);
+    let month = Duration::from_hours(30 * 24);
     let (cookie, token) = sign_in(Some(month)).await;
     assert!(cookie.ends_with("; Max-Age=2592000"), "{cookie}");
 

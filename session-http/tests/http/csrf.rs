@@ -1,5 +1,7 @@
 //! CSRF protection.
 
+use std::assert_matches;
+
 use http::header::SET_COOKIE;
 use http::{Method, Request, StatusCode, request};
 use session_core::adapter::{HandlerOutcome, RequestOrigin};
@@ -306,7 +308,7 @@ async fn a_sign_in_gets_the_csrf_check_by_default() {
         post().header("origin", "https://evil.example"),
     ] {
         let refused = try_sign_in(&world, foreign).await;
-        assert!(matches!(refused, Err(SessionError::CrossOrigin { .. })));
+        assert_matches!(refused, Err(SessionError::CrossOrigin { .. }));
     }
     let from_provider = post().header("sec-fetch-site", "cross-site");
     world

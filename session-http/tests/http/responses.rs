@@ -1,5 +1,6 @@
 //! What responses carry.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY};
@@ -70,7 +71,7 @@ async fn what_was_read_before_the_session_ended_is_not_stored_either() {
             write(session).await;
         })
         .await;
-    assert!(matches!(done.commit.outcome, CommitOutcome::Ended));
+    assert_matches!(done.commit.outcome, CommitOutcome::Ended);
     assert_eq!(done.set_cookies(), [""; 0]);
     assert_eq!(done.cache_control(), Some("no-store"));
 }

@@ -1,5 +1,7 @@
 //! The cookie for load balancers: when a response sets it, and when it must not.
 
+use std::assert_matches;
+
 use session_core::adapter::CommitOutcome;
 use session_http::{CookieLifetime, CookieOptions, HeaderCarrier, InvalidCookie, Sticky};
 
@@ -163,7 +165,7 @@ async fn a_session_that_ended_meanwhile_changes_no_label() {
             session.insert("n", &2).await.unwrap();
         })
         .await;
-    assert!(matches!(done.commit.outcome, CommitOutcome::Ended));
+    assert_matches!(done.commit.outcome, CommitOutcome::Ended);
     sets_nothing(&done);
 }
 

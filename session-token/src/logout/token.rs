@@ -12,12 +12,12 @@ use crate::jws::{Compact, Header, Object, present};
 use crate::key::{Algorithm, VerifyingKey};
 
 /// The longest lifetime of a logout token.
-const MAX_LIFETIME: Duration = Duration::from_secs(10 * 60);
+const MAX_LIFETIME: Duration = Duration::from_mins(10);
 
 /// The lifetime that the specification recommends (section 4), used for tokens without `exp`. The
 /// specification requires `exp`, but releases of several providers leave it out, and their users
 /// must be signed out all the same.
-const DEFAULT_LIFETIME: Duration = Duration::from_secs(2 * 60);
+const DEFAULT_LIFETIME: Duration = Duration::from_mins(2);
 
 /// The most characters of a token's text that the log shows.
 const MAX_LOGGED_CHARS: usize = 200;
@@ -154,7 +154,7 @@ impl LogoutToken {
             return Err(Refusal::new(InvalidToken::Issuer, reason));
         }
         if !claims.aud.required::<Audience<'_>>("aud")?.has(client) {
-            let audience = for_log(claims.aud.0.map_or("", RawValue::get));
+            let audience = for_log(claims.aud.0.map_or_default(RawValue::get));
             let reason = format!("`aud` is {audience}, which does not include {client:?}");
             return Err(Refusal::new(InvalidToken::Audience, reason));
         }

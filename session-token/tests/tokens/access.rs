@@ -1,5 +1,7 @@
 //! Access tokens: the ones that are issued, and those that are refused.
 
+use std::assert_matches;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
@@ -75,7 +77,7 @@ async fn a_token_that_servers_would_refuse_for_its_length_is_not_issued() {
     let session = world.signed_in().await;
     session.insert("long", &"x".repeat(9000)).await.unwrap();
     let issued = world.tokens.issue(&session).await;
-    assert!(matches!(issued, Err(TokenError::TooLong(12_000..))));
+    assert_matches!(issued, Err(TokenError::TooLong(12_000..)));
 }
 
 /// Every decoder reads what is issued. An entry may hold JSON that most refuse.
@@ -418,7 +420,7 @@ async fn a_secret_is_replaced_in_three_steps() {
     assert!(new.verify(&first.access_token).is_err());
     assert!(new.verify(&second.access_token).is_ok());
     let old = new.refresh(refresh_of(&first)).await;
-    assert!(matches!(old, Err(TokenError::InvalidGrant)));
+    assert_matches!(old, Err(TokenError::InvalidGrant));
     assert!(new.refresh(refresh_of(&second)).await.is_ok());
 }
 

@@ -1,5 +1,7 @@
 //! Tokens for child sessions: in a web view, and during impersonation.
 
+use std::assert_matches;
+
 use session_core::adapter::Presented;
 use session_core::{SessionError, SessionHandle, Sessions, SignIn};
 use session_token::TokenError;
@@ -21,10 +23,10 @@ async fn a_web_view_gets_an_access_token_but_no_refresh_token() {
     let token = tokens.verify(&response.access_token).unwrap();
     assert_eq!(token.subject(), "alice");
     assert_eq!(Some(token.session()), view.id().await.unwrap());
-    assert!(matches!(
+    assert_matches!(
         tokens.issue(&view).await,
         Err(TokenError::Session(SessionError::NotSignedIn))
-    ));
+    );
 }
 
 #[tokio::test]

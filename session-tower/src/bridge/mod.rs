@@ -172,7 +172,7 @@ impl Bridge {
     /// # let legacy_store = tower_sessions::MemoryStore::default();
     /// use session_tower::bridge::{Bridge, OldCookie};
     ///
-    /// let two_weeks = Duration::from_secs(14 * 24 * 60 * 60);
+    /// let two_weeks = Duration::from_hours(14 * 24);
     /// let bridge = Bridge::new(layer)
     ///     .user_at("user_id", "")
     ///     .adopting(legacy_store, OldCookie::plain("id"), two_weeks);

@@ -15,7 +15,7 @@ use session_core::{SessionError, Timestamp};
 use time::OffsetDateTime;
 
 /// The time for which tower-sessions keeps a session that has no expiry of its own.
-pub(super) const DEFAULT_LIFE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+pub(super) const DEFAULT_LIFE: Duration = Duration::from_hours(14 * 24);
 
 /// The `Expiry` of a version of tower-sessions whose feature is on.
 pub trait PeerExpiry {

@@ -36,7 +36,7 @@ const CONTACT_DOWN_EVERY: Duration = Duration::from_secs(5);
 const GOSSIP_EVERY: Duration = Duration::from_millis(500);
 /// The time within which all gossip about a lost node has ended. A node that forgot it sooner would
 /// take that gossip for news, and spread it again.
-const GOSSIP_SETTLES: Duration = Duration::from_secs(60);
+const GOSSIP_SETTLES: Duration = Duration::from_mins(1);
 /// The number of updates between two attempts of a node without live members to contact the others.
 const CONTACT_WHEN_ALONE: u32 = 10;
 /// The time for which a node is down before a warning is logged. The protocol's gossip that a node

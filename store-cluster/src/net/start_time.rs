@@ -74,7 +74,7 @@ mod tests {
         let tolerance = Duration::from_secs(10);
         for error in [300_000, -300_000] {
             let start = StartTime::new(right.shifted(error), right.shifted(error));
-            tokio::time::advance(Duration::from_secs(60)).await;
+            tokio::time::advance(Duration::from_mins(1)).await;
             start.follow(right.shifted(60_000), tolerance);
             assert_eq!(start.get(), right);
 

@@ -1,5 +1,6 @@
 //! Tests of nodes over real links on this machine. Some of the peers are bare meshes.
 
+use std::assert_matches;
 use std::collections::{HashMap, HashSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -251,10 +252,7 @@ async fn a_node_that_was_replaced_stops_serving() {
     let refused = replaced.load(id, Freshness::Any).await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Unavailable);
     replaced.delete(id, Remember::Id).await.unwrap_err();
-    assert!(matches!(
-        two.load(id, Freshness::Any).await,
-        Ok(LoadOutcome::Live(_))
-    ));
+    assert_matches!(two.load(id, Freshness::Any).await, Ok(LoadOutcome::Live(_)));
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ impl Replica {
     pub(crate) fn ticket(&self, now: Now, subject: &Subject) -> Result<Ticket, ReplicaError> {
         self.check_ready()?;
         let fence = self.fences.get(subject);
-        let seen = fence.map_or_else(Vec::new, |fence| fence.revokes.to_bytes());
+        let seen = fence.map_or_default(|fence| fence.revokes.to_bytes());
         let fence = TicketFence::from_bytes(seen);
         Ok(Ticket::new(subject.clone(), fence, now.wall))
     }

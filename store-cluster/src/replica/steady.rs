@@ -18,7 +18,7 @@ const AGREEMENT: Duration = Duration::from_secs(10);
 const MAX_TICK: Duration = Duration::from_secs(1);
 /// The most by which stamps may run ahead of the steady clock. Peers refuse stamps that are far
 /// ahead, and a hybrid clock never goes back.
-const MAX_LEAD: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_LEAD: Duration = Duration::from_hours(24);
 
 /// The state of the steady clock. An *epoch* is a clock's reading minus the uptime.
 #[derive(Debug, Default)]

@@ -69,7 +69,7 @@ impl Site {
         let server = |index| {
             let world = Arc::clone(&world);
             let store = ReplicaStore::new(Node { world, index }, clock.clone());
-            let timeouts = Timeouts::new(Duration::from_secs(600)).without_idle();
+            let timeouts = Timeouts::new(Duration::from_mins(10)).without_idle();
             Sessions::builder(store)
                 .timeouts(timeouts)
                 .cleanup_interval(None)

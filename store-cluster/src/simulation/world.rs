@@ -175,7 +175,7 @@ impl World {
     pub(super) fn replica(&self, incarnation: Incarnation) -> Replica {
         Replica::new(ReplicaOptions {
             max_skew: Duration::from_millis(self.max_skew),
-            max_lifetime: Duration::from_secs(600),
+            max_lifetime: Duration::from_mins(10),
             // Tiny limits, so that even a short run overflows the ring and the log.
             ring_bytes: 6 << 10,
             log_len: 150,

@@ -52,8 +52,8 @@ fn whole() -> State {
     live.header = Some(SessionHeader {
         stamp: stamp(2, 7),
         created_at: instant(1),
-        idle: Some(Duration::from_secs(1_800)),
-        renewal: Some(Duration::from_secs(900)),
+        idle: Some(Duration::from_mins(30)),
+        renewal: Some(Duration::from_mins(15)),
         owner: Some(Owner {
             subject: Subject::new("älice").unwrap(),
             nonce: 0x0123_4567_89ab_cdef,

@@ -24,7 +24,7 @@ use super::tier::Tier;
 pub(crate) const NONCES: u32 = 3;
 
 /// A lease that was lost returns only with the next nonce, however long the bound is.
-const MAX_NONCE_INTERVAL: Duration = Duration::from_secs(60 * 60);
+const MAX_NONCE_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The time between two looks at a source that is not open yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

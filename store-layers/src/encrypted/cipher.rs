@@ -242,7 +242,7 @@ impl Cipher {
 
 /// Takes a text that looks encrypted apart: the id of its key, and the encrypted bytes.
 fn split(text: &str) -> Option<(&str, Vec<u8>)> {
-    let inner = text.strip_prefix(PREFIX)?.strip_suffix('"')?;
+    let inner = text.strip_circumfix(PREFIX, '"')?;
     let (key, sealed) = inner.split_at_checked(KEY_ID)?;
     let sealed = URL_SAFE_NO_PAD.decode(sealed).ok()?;
     (sealed.len() > TAG).then_some((key, sealed))

@@ -27,10 +27,10 @@ use super::cipher::Cipher;
 use super::store::Encrypted;
 
 /// The time for which a key counts as in use: as long as a visitor's session lasts by default.
-const IN_USE: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+const IN_USE: Duration = Duration::from_hours(14 * 24);
 
 /// The time for which an announcement lasts. The periodic cleanup renews it.
-const ANNOUNCED: Duration = Duration::from_secs(10 * 60);
+const ANNOUNCED: Duration = Duration::from_mins(10);
 
 /// The time for which calls of a refused server fail without another look at the list.
 const REFUSED: Duration = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! Encryption in front of a store that is still being opened, and the unkeyed aliases under which
 //! Release 15 stored hidden users in that case.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -179,8 +180,8 @@ async fn each_server_opens_lists_and_revokes_the_sessions_of_the_other() {
             assert_eq!(ids(server, &alice).await, all);
             for id in all {
                 let loaded = server.load(id, Freshness::Source).await.unwrap();
-                assert!(
-                    matches!(loaded, LoadOutcome::Live(record) if record.subject() == Some("alice"))
+                assert_matches!(
+                    loaded, LoadOutcome::Live(record) if record.subject() == Some("alice")
                 );
             }
             assert_eq!(server.revoke(&alice, None).await.unwrap().len(), 3);

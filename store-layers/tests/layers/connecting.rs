@@ -99,7 +99,7 @@ fn unusual(clock: &ManualClock) -> SharedStore {
     let store = MemoryStore::builder()
         .sharding(Sharding::keyed(&[7; 32]))
         .bounds(bounds)
-        .ticket_lifetime(Duration::from_secs(60 * 60))
+        .ticket_lifetime(Duration::from_hours(1))
         .clock(clock.clone());
     let cache = Cached::builder(store.build(), 2 * BOUND);
     Arc::new(cache.start().unwrap())

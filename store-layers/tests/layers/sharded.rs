@@ -1,5 +1,6 @@
 //! Several stores as one: where sessions are kept, and what an outage of one store costs.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ fn three() -> ([Store; 3], Sharded<Store>, ManualClock) {
 async fn visitor(store: &dyn SessionStore, shard: u16) -> SessionId {
     let id = SessionId::generate(Shard::new(shard));
     let created = store.create(id, &new_record()).await.unwrap();
-    assert!(matches!(created, CreateOutcome::Created(_)));
+    assert_matches!(created, CreateOutcome::Created(_));
     id
 }
 
@@ -75,7 +76,7 @@ async fn a_user_is_in_one_store_and_every_call_goes_there_alone() {
         let id = SessionId::generate(sharded.facts().sharding.shard_of(&subject));
         let ticket = sharded.ticket(&subject).await.unwrap();
         let signed_in = sharded.sign_in(&ticket, id, &new_record(), None).await;
-        assert!(matches!(signed_in, Ok(SignInOutcome::Admitted { .. })));
+        assert_matches!(signed_in, Ok(SignInOutcome::Admitted { .. }));
         assert_eq!(sharded.sessions_of(&subject).await.unwrap().len(), 1);
         assert!(sharded.delete(id, Remember::Id).await.unwrap());
         assert_eq!(sharded.revoke(&subject, None).await.unwrap(), []);
@@ -175,7 +176,7 @@ async fn an_unreachable_store_does_not_keep_the_others_from_being_purged() {
     for _ in 0..3 {
         visitor(&sharded, u16::MAX).await;
     }
-    clock.advance(Duration::from_secs(24 * 60 * 60));
+    clock.advance(Duration::from_hours(24));
     let purge = sharded.abilities().purge.unwrap();
     assert_eq!(purge.purge_expired(2).await.unwrap().len(), 2);
     assert_eq!(purge.purge_expired(2).await.unwrap().len(), 1);

@@ -145,7 +145,7 @@ impl Fences {
 mod tests {
     use super::*;
 
-    const LIFE: Duration = Duration::from_secs(600);
+    const LIFE: Duration = Duration::from_mins(10);
     const MILLI: Duration = Duration::from_millis(1);
 
     fn start() -> Timestamp {
@@ -242,7 +242,7 @@ mod tests {
             for ticket in &issued {
                 assert!(admits(&fences, ticket, now), "in minute {minute}");
             }
-            now = now + Duration::from_secs(60);
+            now = now + Duration::from_mins(1);
         }
 
         assert!(is_empty(&fences));
@@ -283,12 +283,12 @@ mod tests {
     #[test]
     fn a_ticket_from_a_clock_that_ran_ahead_does_not_outlive_the_fence() {
         let (mut fences, alice, _) = subjects();
-        let hour = Duration::from_secs(3_600);
+        let hour = Duration::from_hours(1);
         let ahead = fences.ticket(&alice, start() + hour);
         fences.raise(&alice, start());
 
         for minute in 0..=60 {
-            prune(&mut fences, start() + Duration::from_secs(60 * minute));
+            prune(&mut fences, start() + Duration::from_mins(minute));
         }
         assert!(is_empty(&fences));
 

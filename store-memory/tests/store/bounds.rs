@@ -1,5 +1,6 @@
 //! Bounds by count and by bytes: exact, kept under concurrency, and never at a live session's cost.
 
+use std::assert_matches;
 use std::num::NonZeroUsize;
 
 use session_core::LimitPolicy;
@@ -125,11 +126,11 @@ async fn other_refusals_use_no_capacity() {
     let too_large = new_record().with_entries([entry("a", 9), entry("b", 9)]);
     for _ in 0..10 {
         let taken = store.create(alice, &new_record()).await.unwrap();
-        assert!(matches!(taken, CreateOutcome::Exists));
+        assert_matches!(taken, CreateOutcome::Exists);
         assert_eq!(create(&store, &too_large).await, Err(ErrorKind::TooLarge));
         let other = SessionId::generate(alice.shard());
         let refused = store.sign_in(&ticket, other, &new_record(), refuse).await;
-        assert!(matches!(refused, Ok(SignInOutcome::LimitReached)));
+        assert_matches!(refused, Ok(SignInOutcome::LimitReached));
     }
     for _ in 0..3 {
         create(&store, &new_record()).await.unwrap();
@@ -142,7 +143,7 @@ async fn a_sign_in_that_replaces_a_session_needs_no_more_capacity() {
     let (store, _) = store(|builder| builder.max_sessions(1));
     let first = sign_in(&store, "alice").await.unwrap();
     let (second, admission) = sign_alice_in(&store, &new_record(), 1).await;
-    assert!(matches!(admission, Ok(SignInOutcome::Admitted { ended, .. }) if ended == [first]));
+    assert_matches!(admission, Ok(SignInOutcome::Admitted { ended, .. }) if ended == [first]);
     assert!(load(&store, second).await.is_some());
 }
 
@@ -160,7 +161,7 @@ async fn a_user_over_the_share_can_still_sign_in_by_using_less() {
     }
     assert_eq!(sign_in(&store, "alice").await, Err(ErrorKind::Full));
     let (_, admission) = sign_alice_in(&store, &new_record(), 2).await;
-    assert!(matches!(admission, Ok(SignInOutcome::Admitted { ended, .. }) if ended.len() == 1));
+    assert_matches!(admission, Ok(SignInOutcome::Admitted { ended, .. }) if ended.len() == 1);
 }
 
 #[tokio::test]

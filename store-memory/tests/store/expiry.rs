@@ -1,5 +1,6 @@
 //! Expired sessions leave memory: in bounded steps, without a walk over the others.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::Timeouts;
@@ -90,7 +91,7 @@ async fn an_expired_session_leaves_nothing_behind_under_its_id() {
         for id in ids.iter().rev() {
             assert!(load(&store, *id).await.is_none());
             let creation = store.create(*id, &living(MINUTE)).await.unwrap();
-            assert!(matches!(creation, CreateOutcome::Created(_)));
+            assert_matches!(creation, CreateOutcome::Created(_));
             assert!(load(&store, *id).await.is_some());
         }
         assert_eq!(store.usage().sessions, ids.len());

@@ -18,7 +18,7 @@ use session_core::store::{
 use session_core::{JsonText, ManualClock, Timeouts};
 use store_memory::{MemoryStore, MemoryStoreBuilder};
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 
 /// A store by a clock that the test moves.
 fn store(

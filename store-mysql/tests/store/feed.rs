@@ -1,5 +1,6 @@
 //! The notifications of the feed.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::store::feed::FeedItem;
@@ -41,7 +42,7 @@ async fn without_echoes_late_commits_are_found_by_an_occasional_count() {
     let mut admin = run(&server, late).await;
     for _ in 0..1000 {
         let item = in_time(feed.next()).await;
-        assert!(matches!(item, Some(FeedItem::Ended(_))), "{item:?}");
+        assert_matches!(item, Some(FeedItem::Ended(_)));
     }
 
     let began = status(&mut admin, "Uptime").await;

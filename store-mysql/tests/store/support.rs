@@ -13,7 +13,7 @@ use test_servers::MySqlServer;
 use test_support::sessions::{create, fresh_secret, live, set};
 use test_support::time::TIME_LIMIT;
 
-pub(crate) const HOUR: Duration = Duration::from_secs(60 * 60);
+pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
 pub(crate) async fn open(server: &MySqlServer) -> MySqlStore {
     try_open(builder(server, "root")).await.unwrap()
@@ -40,7 +40,7 @@ pub(crate) async fn run(server: &MySqlServer, statements: &str) -> MySqlConnecti
 pub(crate) async fn visitor(store: &MySqlStore, life: Duration) -> SessionId {
     let record = NewRecord::new(
         fresh_secret(),
-        Timeouts::new(life).with_idle(Duration::from_secs(1_800)),
+        Timeouts::new(life).with_idle(Duration::from_mins(30)),
     );
     create(store, &record).await.0
 }

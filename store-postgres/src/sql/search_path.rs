@@ -18,7 +18,7 @@ pub(super) fn in_options(options: &str) -> Option<String> {
     let options = options.replace(r"\ ", "").to_ascii_lowercase();
     options.split_whitespace().rev().find_map(|setting| {
         let (name, path) = setting.split_once('=')?;
-        let name = name.strip_prefix("-c").unwrap_or(name).replace('-', "_");
+        let name = name.trim_prefix("-c").replace('-', "_");
         (name.trim_start_matches('_') == "search_path").then(|| path.to_owned())
     })
 }

@@ -9,7 +9,7 @@ use store_postgres::{PostgresStore, sqlx};
 use test_support::postgres::Schema;
 use test_support::sessions::{create, live, record_with_idle, touch};
 
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE: Duration = Duration::from_mins(1);
 
 async fn brief_visitor(store: &PostgresStore) -> SessionId {
     create(store, &record_with_idle(IDLE)).await.0

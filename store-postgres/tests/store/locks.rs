@@ -1,5 +1,6 @@
 //! A store on Postgres while others hold a lock, or while its connection is lost.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -112,11 +113,8 @@ async fn no_change_that_waited_past_the_expiry_revives_a_session() {
         })
         .await
         .unwrap();
-        assert!(matches!(reply, ApplyOutcome::Absent), "{kind}, {end}");
-        assert!(
-            matches!(load(&store, id).await, LoadOutcome::Absent),
-            "{kind}"
-        );
+        assert_matches!(reply, ApplyOutcome::Absent, "{kind}, {end}");
+        assert_matches!(load(&store, id).await, LoadOutcome::Absent, "{kind}");
     }))
     .await;
 }
@@ -154,7 +152,7 @@ async fn a_load_waits_for_the_touch_that_keeps_the_session_alive() {
     let loaded = tokio::spawn(async move { load(&loading, id).await });
     schema.until_waiting(1).await;
     holder.execute("COMMIT").await.unwrap();
-    assert!(matches!(loaded.await.unwrap(), LoadOutcome::Live(_)));
+    assert_matches!(loaded.await.unwrap(), LoadOutcome::Live(_));
 }
 
 /// The server gives up first, after half of the timeout, and by its own clock.
@@ -174,7 +172,7 @@ async fn a_locked_row_ends_in_time_with_what_is_known_and_reads_go_on() {
         assert_eq!(error.kind(), ErrorKind::Unavailable);
         assert_eq!(error.applied(), Applied::No, "{error:?}");
         // The only connection is still good.
-        assert!(matches!(load(&store, id).await, LoadOutcome::Live(_)));
+        assert_matches!(load(&store, id).await, LoadOutcome::Live(_));
         holder.execute("ROLLBACK").await.unwrap();
         assert!(store.delete(id, Remember::Id).await.unwrap());
     }))
@@ -218,7 +216,7 @@ async fn a_connection_lost_while_a_change_waits_leaves_it_unknown_and_the_store_
         holder.execute("ROLLBACK").await.unwrap();
         // It is a read that waits for the row. The store repeats it, unless the connection was new.
         match change.await.unwrap() {
-            Ok(outcome) => assert!(matches!(outcome, ApplyOutcome::Applied { .. })),
+            Ok(outcome) => assert_matches!(outcome, ApplyOutcome::Applied { .. }),
             Err(error) => assert_eq!(
                 (error.kind(), error.applied()),
                 (ErrorKind::Unavailable, Applied::No)
@@ -236,7 +234,7 @@ async fn a_connection_lost_while_a_change_waits_leaves_it_unknown_and_the_store_
     assert_eq!(error.applied(), Applied::Unknown);
 
     connection.execute("ROLLBACK").await.unwrap();
-    assert!(matches!(load(&store, id).await, LoadOutcome::Live(_)));
+    assert_matches!(load(&store, id).await, LoadOutcome::Live(_));
     assert!(store.delete(id, Remember::Id).await.unwrap());
 }
 
@@ -268,7 +266,7 @@ async fn no_load_fails_because_the_server_closed_all_idle_connections() {
         WHERE application_name = '{}' AND pid <> pg_backend_pid()";
     for _ in 0..20 {
         assert!(schema.value::<i64>(close).await >= 1);
-        assert!(matches!(load(&store, id).await, LoadOutcome::Live(_)));
+        assert_matches!(load(&store, id).await, LoadOutcome::Live(_));
     }
 }
 
@@ -294,7 +292,7 @@ async fn the_limit_holds_whatever_isolation_level_the_role_has() {
         .collect();
     for sign_in in sign_ins {
         let admission = sign_in.await.unwrap().unwrap();
-        assert!(matches!(admission, SignInOutcome::Admitted { .. }));
+        assert_matches!(admission, SignInOutcome::Admitted { .. });
     }
     assert_eq!(store.sessions_of(&alice).await.unwrap().len(), 3);
 

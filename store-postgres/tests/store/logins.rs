@@ -10,7 +10,7 @@ use store_postgres::sqlx::{self, Connection as _, PgConnection};
 use test_servers::{Authority, PostgresServer, eventually};
 use tokio::sync::RwLock;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 #[tokio::test]
 async fn an_overdue_connection_still_joins_the_pool() {

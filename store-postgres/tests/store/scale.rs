@@ -3,6 +3,8 @@
 //!
 //! `SESSION_TEST_ROWS` sets the number of sessions, 20,000 unless set.
 
+use std::assert_matches;
+
 use session_core::Timeouts;
 use session_core::store::{
     NewRecord, PurgeExpired, Remember, Scan, SessionId, SessionStore, Sharding, SignInOutcome,
@@ -93,7 +95,7 @@ async fn exercise(store: &PostgresStore) {
                 let record = new_record().with_entries([entry("a", "1")]);
                 let record = record.with_predecessor(before.first().map(|(id, _)| *id));
                 let admission = store.sign_in(&ticket, id, &record, limit).await.unwrap();
-                assert!(matches!(admission, SignInOutcome::Admitted { .. }));
+                assert_matches!(admission, SignInOutcome::Admitted { .. });
             }
         }
         store.revoke(&subject, None).await.unwrap();

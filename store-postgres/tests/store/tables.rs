@@ -1,5 +1,6 @@
 //! The tables on Postgres: how they are made, who may use them, and what a person sees in them.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::adapter::SessionToken;
@@ -203,10 +204,10 @@ async fn stores_of_other_prefixes_in_one_schema_keep_apart() {
     other.migrate().await.unwrap();
     let other = other.connect().await.unwrap();
     let id = user(&store, &alice()).await;
-    assert!(matches!(
+    assert_matches!(
         other.load(id, Freshness::Source).await.unwrap(),
         LoadOutcome::Absent
-    ));
+    );
     assert!(other.revoke(&alice(), None).await.unwrap().is_empty());
     assert_eq!(store.sessions_of(&alice()).await.unwrap().len(), 1);
 }
@@ -289,7 +290,7 @@ async fn tables_with_additions_of_a_later_release_are_used() {
 async fn a_person_can_read_who_is_signed_in_since_when_until_when() {
     let schema = Schema::new();
     let store = schema.store().await;
-    let timeouts = Timeouts::new(Duration::from_secs(3600)).without_idle();
+    let timeouts = Timeouts::new(Duration::from_hours(1)).without_idle();
     let record = NewRecord::new(fresh_secret(), timeouts).with_entries([entry("cart", "[1]")]);
     let id = sign_in(&store, &alice(), &record, None).await;
     let gone = sign_in(&store, &fresh_subject(), &record, None).await;

@@ -213,6 +213,8 @@ pub(crate) fn unexpected(writes: bool) -> StoreError {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use session_core::store::Applied;
 
     use super::*;
@@ -295,6 +297,6 @@ mod tests {
         }
 
         let ask = of_reply(reply("ASK 1 a:2"), true);
-        assert!(matches!(ask, Failure::Ask(_)));
+        assert_matches!(ask, Failure::Ask(_));
     }
 }

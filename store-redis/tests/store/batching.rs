@@ -1,5 +1,6 @@
 //! Concurrent calls are pipelined, and the outcome of one does not affect the others.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
@@ -69,7 +70,7 @@ async fn concurrent_calls_are_pipelined() {
         server.pause();
         let (written, ()) = join(write_all(&store, &seen, large), async { server.resume() }).await;
         for applied in written {
-            assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
+            assert_matches!(applied, Ok(ApplyOutcome::Applied { .. }));
         }
         assert_eq!(sets(&server) - set, 64);
         let reads = reads(&server) - before;
@@ -157,7 +158,7 @@ async fn a_poisoned_operation_fails_alone() {
         let applied = write_all(&store, &seen, large).await;
         let set = sets(&server) - set;
         // A server that compares values by itself counts the one that it refuses, too.
-        assert!(matches!(set, 63 | 64), "{set}: each is written once");
+        assert_matches!(set, 63 | 64, "{set}: each is written once");
         let loaded = join_all(
             seen.iter()
                 .map(|(id, _)| store.load(*id, Freshness::Source)),
@@ -213,10 +214,7 @@ async fn a_refused_operation_does_not_fail_its_batch() {
         .enumerate()
     {
         if at % 2 == 0 {
-            assert!(
-                matches!(applied, Ok(ApplyOutcome::Absent)),
-                "{at}: {applied:?}"
-            );
+            assert_matches!(applied, Ok(ApplyOutcome::Absent), "{at}: {applied:?}");
             continue;
         }
         let error = applied.unwrap_err();
@@ -245,8 +243,9 @@ async fn a_cancelled_call_affects_no_other() {
             }
         });
         for (at, applied) in join_all(calls).await.into_iter().flatten() {
-            assert!(
-                matches!(applied, Ok(ApplyOutcome::Applied { .. })),
+            assert_matches!(
+                applied,
+                Ok(ApplyOutcome::Applied { .. }),
                 "{round}: {at}: {applied:?}"
             );
         }
@@ -284,7 +283,7 @@ async fn a_full_queue_refuses_at_once() {
     while let Some(reply) = calls.next().await {
         match reply {
             Ok(loaded) => {
-                assert!(matches!(loaded, LoadOutcome::Live(_)));
+                assert_matches!(loaded, LoadOutcome::Live(_));
                 answered += 1;
             }
             Err(_) => refused += 1,
@@ -312,7 +311,7 @@ async fn a_large_change_meets_others_an_ended_session_and_a_full_server() {
     assert!(left.parse::<u64>().unwrap() > 60_000, "{left}");
     assert!(store.delete(*id, Remember::Id).await.unwrap());
     let late = store.apply(*id, &set("c", &large), Some(&stored)).await;
-    assert!(matches!(late, Ok(ApplyOutcome::Absent)));
+    assert_matches!(late, Ok(ApplyOutcome::Absent));
 
     // A full server refuses it, but for a session that is not there.
     let (id, record) = &seen[1];
@@ -321,5 +320,5 @@ async fn a_large_change_meets_others_an_ended_session_and_a_full_server() {
     assert_refused(full, ErrorKind::Full);
     assert!(store.delete(*id, Remember::Id).await.unwrap());
     let absent = store.apply(*id, &change, Some(record)).await;
-    assert!(matches!(absent, Ok(ApplyOutcome::Absent)));
+    assert_matches!(absent, Ok(ApplyOutcome::Absent));
 }

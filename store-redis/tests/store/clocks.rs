@@ -59,7 +59,7 @@ async fn a_session_is_dated_by_the_clock_of_its_own_master() {
                 panic!("{id} exists");
             };
             let lead = record.created_at().since(SystemClock.now());
-            let is_dated_ahead = lead > Duration::from_secs(3600);
+            let is_dated_ahead = lead > Duration::from_hours(1);
             assert_eq!(is_dated_ahead, is_on_first && is_first_ahead, "{shard}");
         }
         // Another master takes over at the same address.

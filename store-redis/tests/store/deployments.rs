@@ -67,7 +67,7 @@ async fn two_connections_are_enough_even_after_an_idle_minute() {
         .await
         .unwrap();
     for _ in 0..3 {
-        skip(Duration::from_secs(60)).await;
+        skip(Duration::from_mins(1)).await;
         assert!(live(&store, id).await.is_some());
     }
 }

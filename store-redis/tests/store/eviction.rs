@@ -1,5 +1,7 @@
 //! A server that evicts keys may sign a user out, but must not keep one in.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use session_core::store::feed::FeedItem;
 use session_core::store::{
@@ -161,7 +163,7 @@ async fn sessions_end_with_their_evicted_index() {
 
             assert!(live(store, *reader).await.is_none(), "{policy}");
             let written = store.apply(*writer, &set("a", "1"), Some(seen)).await;
-            assert!(matches!(written, Ok(ApplyOutcome::Absent)), "{written:?}");
+            assert_matches!(written, Ok(ApplyOutcome::Absent));
         }
     }
 }

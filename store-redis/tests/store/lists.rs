@@ -1,5 +1,6 @@
 //! Lists of sessions: those of one user, and estimates from a sample.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -167,10 +168,10 @@ async fn while_there_is_room_a_sign_in_is_one_script_and_the_limit_stays_exact()
         let outcome = store.sign_in(&ticket, id, &new_record(), limit).await;
 
         if number <= 10 {
-            assert!(matches!(outcome, Ok(SignInOutcome::Admitted { .. })));
+            assert_matches!(outcome, Ok(SignInOutcome::Admitted { .. }));
             assert_eq!(lists() - before, number);
         } else {
-            assert!(matches!(outcome, Ok(SignInOutcome::LimitReached)));
+            assert_matches!(outcome, Ok(SignInOutcome::LimitReached));
         }
     }
 }
@@ -189,5 +190,5 @@ async fn a_first_attempt_that_arrives_after_the_second_is_refused_although_there
     let first = store.ticket(&subject).await.unwrap();
     let second = first.next_attempt();
     sign_in(&second).await.unwrap();
-    assert!(matches!(sign_in(&first).await, Ok(SignInOutcome::Revoked)));
+    assert_matches!(sign_in(&first).await, Ok(SignInOutcome::Revoked));
 }

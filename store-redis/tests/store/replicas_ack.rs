@@ -1,5 +1,6 @@
 //! Requests while too few replicas receive the master's changes.
 
+use std::assert_matches;
 use std::convert::Infallible;
 use std::fmt::Debug;
 use std::time::Duration;
@@ -113,7 +114,7 @@ impl Users for Everybody {
 }
 
 fn an_hour() -> Timeouts {
-    Timeouts::new(Duration::from_secs(3600)).with_idle(Duration::from_secs(1_800))
+    Timeouts::new(Duration::from_hours(1)).with_idle(Duration::from_mins(30))
 }
 
 #[track_caller]
@@ -272,7 +273,7 @@ async fn a_page_that_owes_only_a_touch_and_an_automatic_renewal_is_answered() {
             let session = site.alice.session(&site.sessions);
             assert!(session.subject().await.unwrap().is_some());
             let commit = session.commit(HandlerOutcome::Answered).await;
-            assert!(matches!(commit.outcome, CommitOutcome::Done));
+            assert_matches!(commit.outcome, CommitOutcome::Done);
         }
     })
     .await;
@@ -287,7 +288,7 @@ async fn only_one_page_waits_for_an_automatic_renewal_and_the_old_cookie_survive
         let session = site.alice.session(&site.sessions);
         assert!(session.subject().await.unwrap().is_some());
         let commit = session.commit(HandlerOutcome::Answered).await;
-        assert!(matches!(commit.cookie, CookieAction::Keep));
+        assert_matches!(commit.cookie, CookieAction::Keep);
         count(&site.master, "commandstats", "cmdstat_wait:calls=")
     };
 

@@ -1,5 +1,6 @@
 //! Sessions that had ended, on a Redis that returns to its snapshot.
 
+use std::assert_matches;
 use std::future::ready;
 use std::time::Duration;
 
@@ -103,7 +104,7 @@ async fn every_kind_of_end_holds_on_the_server_that_made_it() {
     let loaded = [deleted, in_bulk, revoked, evicted];
     assert_eq!(count_live(&store, &loaded).await, 0);
     let outcome = store.apply(edited, &set("a", "1"), seen.as_ref()).await;
-    assert!(matches!(outcome, Ok(ApplyOutcome::Absent)), "{outcome:?}");
+    assert_matches!(outcome, Ok(ApplyOutcome::Absent));
     assert_eq!(store.sessions_of(&alice).await.unwrap().len(), 0);
 
     assert_eq!(count_live(&newcomer, &all).await, 0);
@@ -216,7 +217,7 @@ async fn a_younger_record_under_an_id_that_is_derived_from_a_text_is_spared() {
     let sessions = Sessions::builder(store.clone()).cleanup_interval(None);
     let sessions = sessions.build();
 
-    let note = async || sessions.note_use("voucher", Duration::from_secs(600)).await;
+    let note = async || sessions.note_use("voucher", Duration::from_mins(10)).await;
     assert!(note().await.unwrap());
     let [(id, _)] = store.scan(None, 2).await.unwrap().try_into().unwrap();
     assert!(store.delete(id, Remember::Id).await.unwrap());
@@ -231,7 +232,7 @@ async fn a_younger_record_under_an_id_that_is_derived_from_a_text_is_spared() {
 
 #[tokio::test]
 async fn a_session_that_is_adopted_again_under_its_former_id_is_spared() {
-    const LIFETIME: Duration = Duration::from_secs(600);
+    const LIFETIME: Duration = Duration::from_mins(10);
 
     let server = RedisServer::start(&[]);
     let clock = ManualClock::default();

@@ -1,5 +1,7 @@
 //! The memory that a server keeps free for one-time links and sign-ins.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use session_conformance::{Opened, Outcome, Suite};
 use session_core::adapter::Presented;
@@ -99,7 +101,7 @@ async fn a_nearly_full_server_refuses_only_the_growth_of_live_visitors() {
     // `Absent` comes before `Full`.
     let change = set("cart", "[1]");
     let late = store.apply(ended, &change, copy_of_ended.as_ref()).await;
-    assert!(matches!(late, Ok(ApplyOutcome::Absent)), "{late:?}");
+    assert_matches!(late, Ok(ApplyOutcome::Absent));
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! A slot of a cluster that moves to another node, key by key.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::join;
@@ -108,7 +109,7 @@ async fn a_migrating_slot_replies_correctly_or_not_at_all() {
     assert!(write(&store, first, "a", "1").await.unwrap());
     let new = SessionId::generate(shard);
     let created = store.create(new, &new_record()).await.unwrap();
-    assert!(matches!(created, CreateOutcome::Created(_)));
+    assert_matches!(created, CreateOutcome::Created(_));
     assert!(live(&store, new).await.is_some());
     assert!(write(&store, new, "b", "2").await.unwrap());
     // What is large is written by two keys elsewhere, and by one here.
@@ -155,7 +156,7 @@ async fn sessions_and_tickets_end_while_their_slot_migrates() {
     moving.begin();
     assert!(store.delete(visitor, Remember::Id).await.unwrap());
     let ended = store.load(visitor, Freshness::Source).await.unwrap();
-    assert!(matches!(ended, LoadOutcome::Ended(_)));
+    assert_matches!(ended, LoadOutcome::Ended(_));
     assert_eq!(in_time(feed.next()).await, Some(FeedItem::Ended(visitor)));
     assert_eq!(store.revoke(&subject, None).await.unwrap(), [user]);
 
@@ -163,7 +164,7 @@ async fn sessions_and_tickets_end_while_their_slot_migrates() {
     moving.finish();
     let id = SessionId::generate(shard);
     let late = store.sign_in(&ticket, id, &new_record(), None).await;
-    assert!(matches!(late, Ok(SignInOutcome::Revoked)), "{late:?}");
+    assert_matches!(late, Ok(SignInOutcome::Revoked));
 }
 
 #[tokio::test]

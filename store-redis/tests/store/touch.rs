@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::support::{count, key, start};
 
-const IDLE: Duration = Duration::from_secs(600);
+const IDLE: Duration = Duration::from_mins(10);
 
 /// A touch in the millisecond of the last one would write nothing.
 async fn touch_later(store: &RedisStore, id: SessionId, seen: &Record) -> ApplyOutcome {

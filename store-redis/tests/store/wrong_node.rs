@@ -1,6 +1,7 @@
 //! Addresses that lead to a foreign cluster, a stale node or a replica, and the healthy deployments
 //! that resemble them.
 
+use std::assert_matches;
 use std::fs;
 use std::future::ready;
 use std::net::Ipv4Addr;
@@ -363,7 +364,7 @@ async fn the_slot_map_of_a_replica_counts_only_while_no_master_answers() {
     assert_eq!(load_error(&store, id).await, ErrorKind::Unavailable);
     master.restart();
     let loaded = after_outage(async || store.load(id, Freshness::Source).await);
-    assert!(matches!(loaded.await, Ok(LoadOutcome::Live(_))));
+    assert_matches!(loaded.await, Ok(LoadOutcome::Live(_)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -371,7 +372,7 @@ async fn a_hanging_master_does_not_keep_the_store_from_asking_its_replica() {
     let [mut master, replica] = one_shard();
     // A store that waited for the master would outlast the test.
     let builder = builder_at(&url_of("redis-cluster", &[master.port()])).without_feed();
-    let builder = builder.timeout(Duration::from_secs(3600));
+    let builder = builder.timeout(Duration::from_hours(1));
     let store = builder.connect().await.unwrap();
 
     master.pause();

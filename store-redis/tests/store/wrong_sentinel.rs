@@ -1,5 +1,6 @@
 //! Sentinels that disagree, and the healthy deployments that resemble them.
 
+use std::assert_matches;
 use std::future::ready;
 use std::time::Duration;
 
@@ -219,7 +220,7 @@ async fn fail_over_by_one_sentinel(shows_epochs: bool) {
     }
 
     // A store that waited for the silent sentinel would outlast the test.
-    let builder = builder_at(&url(&ports(&sentinels))).timeout(Duration::from_secs(3600));
+    let builder = builder_at(&url(&ports(&sentinels))).timeout(Duration::from_hours(1));
     let store = builder.connect().await.unwrap();
     sentinels[0].pause();
 
@@ -243,7 +244,7 @@ async fn a_silent_address_delays_neither_the_queries_nor_a_new_connection() {
     let (old, new) = (RedisServer::start(&[]), RedisServer::start(&[]));
     let (right, dead) = ((old.port(), 0), free_port());
     let sentinels = sentinels([right, right, (dead, 9)]);
-    let limit = Duration::from_secs(3600);
+    let limit = Duration::from_hours(1);
     let builder = builder_at(&url(&ports(&sentinels))).timeout(limit);
     let store = builder.without_feed().connect().await.unwrap();
 
@@ -291,7 +292,7 @@ async fn one_sentinel_of_three_is_enough_and_so_is_a_master_that_restarts_empty(
         master.kill();
         master.restart();
         let loaded = after_outage(async || store.load(id, Freshness::Source).await);
-        assert!(matches!(loaded.await, Ok(LoadOutcome::Absent)));
+        assert_matches!(loaded.await, Ok(LoadOutcome::Absent));
     }
 }
 

@@ -1,6 +1,7 @@
 //! A SQLite file that is locked, read-only, damaged or on a full disk: each call ends in time with
 //! an error that says so, and nothing acknowledged is lost.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -202,7 +203,7 @@ async fn a_session_in_a_damaged_page_is_an_error_and_others_are_served() {
     let mut damaged = 0;
     for id in &ids {
         match store.load(*id, Freshness::Source).await {
-            Ok(found) => assert!(matches!(found, LoadOutcome::Live(_)), "{found:?}"),
+            Ok(found) => assert_matches!(found, LoadOutcome::Live(_)),
             Err(error) => {
                 assert_eq!(error.kind(), ErrorKind::Unavailable, "{error:?}");
                 damaged += 1;

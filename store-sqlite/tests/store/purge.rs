@@ -8,7 +8,7 @@ use session_core::store::{PurgeExpired, SessionStore};
 use test_support::sessions::{applied, create, record_with_idle, touch};
 use test_support::sqlite::File;
 
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE: Duration = Duration::from_mins(1);
 
 /// There is one connection that writes. A purge of 5,000 rows takes it some eighty times, and a
 /// change that arrives meanwhile has its turn next.

@@ -107,7 +107,7 @@ async fn a_locked_file_is_named_and_opens_once_it_is_free() {
     other.execute_batch("BEGIN EXCLUSIVE").unwrap();
     assert_eq!(warnings("locked.db"), 0);
 
-    let builder = SqliteStore::builder(file).timeout(Duration::from_secs(60));
+    let builder = SqliteStore::builder(file).timeout(Duration::from_mins(1));
     let mut opening = Box::pin(builder.open());
     assert!(is_pending_for(0, &mut opening).await);
 

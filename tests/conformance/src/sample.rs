@@ -170,7 +170,7 @@ pub(crate) fn sorted(ids: impl IntoIterator<Item = SessionId>) -> Vec<SessionId>
 
 /// Timeouts with this absolute one, and an idle timeout of 30 minutes.
 pub(crate) fn lasting(absolute: Duration) -> Timeouts {
-    Timeouts::new(absolute).with_idle(Duration::from_secs(30 * 60))
+    Timeouts::new(absolute).with_idle(Duration::from_mins(30))
 }
 
 /// A new session with the default timeouts and a secret of its own.
@@ -231,7 +231,7 @@ pub(crate) const fn secs(secs: u64) -> Duration {
 }
 
 pub(crate) const fn mins(mins: u64) -> Duration {
-    Duration::from_secs(mins * 60)
+    Duration::from_mins(mins)
 }
 
 /// Runs `count` tasks that start together, and returns their results in the order of the tasks.

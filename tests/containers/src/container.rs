@@ -50,13 +50,13 @@ pub(crate) struct Container {
 }
 
 /// The timeout for a server to be ready.
-const START: Duration = Duration::from_secs(120);
+const START: Duration = Duration::from_mins(2);
 
 /// The timeout for all of it: fetching the image, making the container, starting the server.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_mins(5);
 
 /// No run of tests takes as long: a container that is older was left behind.
-const OVERDUE: Duration = Duration::from_secs(24 * 60 * 60);
+const OVERDUE: Duration = Duration::from_hours(24);
 
 /// Not `localhost`, which may stand for an address of IPv6, where a port is another container's.
 const LOOPBACK: &str = "127.0.0.1";

@@ -13,7 +13,7 @@ use crate::world::{self, Entries, HOST, HOUR, Head, Peer, Reply, START};
 /// The application's own cookie.
 pub(crate) const THEME: &str = "theme";
 /// Added to every wait, so that none ends at the very moment at which a session does.
-const MARGIN: Duration = Duration::from_secs(2 * 60);
+const MARGIN: Duration = Duration::from_mins(2);
 
 pub(crate) struct Browser<'a, P> {
     pub(crate) app: P,

@@ -11,7 +11,7 @@ use store_memory::MemoryStore;
 
 use crate::program::{End, Feature, Framework, Setup, Visit};
 
-pub(crate) const HOUR: Duration = Duration::from_secs(60 * 60);
+pub(crate) const HOUR: Duration = Duration::from_hours(1);
 pub(crate) const START: Timestamp = Timestamp::from_millis(1_800_000_000_000);
 pub(crate) const HOST: &str = "example.com";
 pub(crate) const PATH: &str = "/shop";

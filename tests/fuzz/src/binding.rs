@@ -80,7 +80,7 @@ async fn bound_session() -> (Sessions, String, String) {
     let cookie = crate::cookie_of(&sessions, &commit);
     let challenge = commit.binding_challenge.unwrap();
     let registered = sessions
-        .bind(&challenge, KEY, Duration::from_secs(600))
+        .bind(&challenge, KEY, Duration::from_mins(10))
         .await;
     let Ok(Proved::Cookie(id, bound)) = registered else {
         panic!("the key is refused");

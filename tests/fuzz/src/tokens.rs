@@ -1,5 +1,7 @@
 //! Tokens, the forms that exchange them, and the keys that verify them.
 
+use std::assert_matches;
+
 use session_token::{Algorithm, Verifier, VerifyingKey};
 
 use crate::{Application, ISSUER, wait};
@@ -32,11 +34,11 @@ pub fn tokens(input: &[u8]) {
                 let first = tokens.answer_refresh(text.as_bytes()).await.status;
                 let second = tokens.answer_refresh(text.as_bytes()).await.status;
                 // A client that has lost the answer tries again.
-                assert!(matches!((first, second), (200, 200) | (400, 400)));
+                assert_matches!((first, second), (200, 200) | (400, 400));
             }
             1 => {
                 let status = tokens.answer_revoke(text.as_bytes()).await.status;
-                assert!(matches!(status, 200 | 400), "{status}");
+                assert_matches!(status, 200 | 400);
             }
             _ => {
                 if let Ok(token) = tokens.verify(&text) {

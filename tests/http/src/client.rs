@@ -40,7 +40,7 @@ fn of_http_1(mut request: Request<String>) -> Request<String> {
     let host = HeaderValue::try_from(host).unwrap();
     request.headers_mut().entry(HOST).or_insert(host);
     let target = uri.path_and_query().cloned();
-    *request.uri_mut() = target.map_or_else(Uri::default, Uri::from);
+    *request.uri_mut() = target.map_or_default(Uri::from);
     request
 }
 

@@ -18,7 +18,7 @@ use crate::site::Site;
 use crate::world::Given;
 
 /// The timeout of a case: a guard against hangs.
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_mins(2);
 
 /// The case that a server does not support if it lets every handler run on without its client.
 const DROPS_REQUESTS: &str = "of_a_request_whose_client_went_away_nothing_is_committed";

@@ -159,7 +159,7 @@ async fn the_access_log_has_no_links() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), written)
+    tokio::time::timeout(Duration::from_mins(1), written)
         .await
         .unwrap();
 

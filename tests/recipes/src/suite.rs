@@ -12,7 +12,7 @@ use session_http::tokens::{self, Credential};
 use session_http::{Member, Problem, Rejection, SignInPage, SignInQuery, Transport, WayToSignIn};
 use test_http::{Claims, HandlerResponse, Site, User};
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 
 /// The cases about the errors of our extractors where there is no middleware.
 pub const OF_EXTRACTORS: [&str; 2] = [

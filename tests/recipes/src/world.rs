@@ -81,7 +81,7 @@ impl Default for World {
         let sessions = Sessions::builder(store.clone())
             .clock(clock.clone())
             // Some recipes run on a development address, where this is not the default.
-            .timeouts(Timeouts::default().with_renewal(Duration::from_secs(15 * 60)))
+            .timeouts(Timeouts::default().with_renewal(Duration::from_mins(15)))
             .users(db.users.clone())
             .observer(move |event: &Event| _ = sender.send(event.client.address))
             .build();

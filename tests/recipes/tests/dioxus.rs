@@ -60,7 +60,7 @@ async fn server_functions_have_the_session() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(120), listening)
+    tokio::time::timeout(Duration::from_mins(2), listening)
         .await
         .unwrap();
 

@@ -157,7 +157,7 @@ impl Setup {
             .expect("Node: `cargo xtask test --only recipes` installs it");
         let mut lines = BufReader::new(node.stdout.take().unwrap()).lines();
         let mut next_line = async || {
-            let line = tokio::time::timeout(Duration::from_secs(180), lines.next_line());
+            let line = tokio::time::timeout(Duration::from_mins(3), lines.next_line());
             line.await.unwrap().unwrap().expect("a line from Node")
         };
 
@@ -192,7 +192,7 @@ impl Setup {
         let socket =
             async |_: Current<User>, socket: WebSocketUpgrade| socket.on_upgrade(async |_| {});
         let cookie = async |headers: http::HeaderMap| headers["cookie"].as_bytes().to_vec();
-        let wait = move || async move { clock.advance(Duration::from_secs(16 * 60)) };
+        let wait = move || async move { clock.advance(Duration::from_mins(16)) };
         let outage = move || async move { db.users.set_down(true) };
         Router::new()
             .route("/api/sign-in", post(sign_in))

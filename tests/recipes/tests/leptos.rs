@@ -186,7 +186,7 @@ async fn the_page_renews_the_cookie(world: &World, app: &TestApp) {
     let alice = app.signed_in("alice").await;
     alice.visit("/account").await;
 
-    world.clock.advance(Duration::from_secs(16 * 60));
+    world.clock.advance(Duration::from_mins(16));
     let page = alice.visit("/account").await;
     assert!(page.headers().contains_key("set-cookie"));
 }

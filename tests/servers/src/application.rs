@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 /// The longest wait for a line: a guard against hangs.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_mins(2);
 const MAX_UNREAD_LINES: usize = 4096;
 
 /// A running program. It is killed on drop, and a failing test prints its log.

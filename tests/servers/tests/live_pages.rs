@@ -14,7 +14,7 @@ const HAPROXY: &str = include_str!("../../../docs/balancers/haproxy.cfg");
 const NGINX: &str = include_str!("../../../docs/balancers/nginx.conf");
 /// Longer than the balancers wait for other responses.
 const SILENCE: Duration = Duration::from_secs(7);
-const LIMIT: Duration = Duration::from_secs(60);
+const LIMIT: Duration = Duration::from_mins(1);
 
 /// Reads until `end`, and returns everything.
 fn read_until(stream: &mut TcpStream, end: &str) -> String {

@@ -7,17 +7,17 @@ use serde::{Deserialize, Serialize};
 use crate::story::is_default;
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
-pub(crate) const MINUTE: Duration = Duration::from_secs(60);
-pub(crate) const HOUR: Duration = Duration::from_secs(60 * 60);
+pub(crate) const MINUTE: Duration = Duration::from_mins(1);
+pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
 /// The life of a bound cookie.
-pub(crate) const BOUND_LIFE: Duration = Duration::from_secs(15 * 60);
+pub(crate) const BOUND_LIFE: Duration = Duration::from_mins(15);
 
 /// The bound of every cache.
 pub(crate) const CACHE_BOUND: Duration = Duration::from_secs(5);
 
 /// The age of copies with [`Feature::LongCacheAge`].
-const LONG_CACHE_AGE: Duration = Duration::from_secs(10 * 60);
+const LONG_CACHE_AGE: Duration = Duration::from_mins(10);
 
 /// The site as a story begins. The default is the plainest one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -126,7 +126,7 @@ async fn start(name: &str, host: u8) -> ClusterStore {
 }
 
 async fn is_ready(node: &ClusterStore) {
-    let ready = timeout(Duration::from_secs(60), node.ready()).await;
+    let ready = timeout(Duration::from_mins(1), node.ready()).await;
     assert!(ready.is_ok(), "{:?}", node.obstacles());
 }
 
@@ -187,6 +187,6 @@ async fn are_named_once_they_are_ready(answers: &Answers) {
             sleep(Duration::from_millis(50)).await;
         }
     };
-    let found = timeout(Duration::from_secs(60), found).await;
+    let found = timeout(Duration::from_mins(1), found).await;
     assert!(found.is_ok(), "they find each other");
 }

@@ -1,5 +1,6 @@
 //! Sessions and changes for the tests in the stores' own crates.
 
+use std::assert_matches;
 use std::fmt::Debug;
 use std::num::NonZeroUsize;
 use std::time::Duration;
@@ -82,7 +83,7 @@ pub async fn visitor(store: &dyn SessionStore) -> SessionId {
 pub async fn try_visitor(store: &dyn SessionStore) -> Result<SessionId, StoreError> {
     let id = fresh_id();
     let outcome = store.create(id, &new_record()).await?;
-    assert!(matches!(outcome, CreateOutcome::Created(_)), "{id} exists");
+    assert_matches!(outcome, CreateOutcome::Created(_), "{id} exists");
     Ok(id)
 }
 

@@ -10,7 +10,7 @@ use test_servers::eventually;
 use tokio::time::{self, sleep, timeout};
 
 /// The timeout of stores, and of whatever else must not hang.
-pub const TIME_LIMIT: Duration = Duration::from_secs(60);
+pub const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 /// Moves tokio's clock forward.
 pub async fn skip(time: Duration) {

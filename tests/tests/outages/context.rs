@@ -94,7 +94,7 @@ async fn the_cleanup_notifies_observers_within_the_system() {
             .build();
 
         sign_in_on_worker(&sessions).await;
-        clock.advance(Duration::from_secs(24 * 3600));
+        clock.advance(Duration::from_hours(24));
 
         assert_eq!(events.recv().await, Some((EventKind::SignedIn, true)));
         assert_eq!(events.recv().await, Some((EventKind::Expired, true)));

@@ -289,7 +289,7 @@ async fn an_idle_application_lets_postgres_sleep() {
     let builder = PostgresStore::builder(url).without_feed().timeout(GENEROUS);
     builder.migrate().await.unwrap();
     let sessions = Sessions::builder(builder.connect().await.unwrap())
-        .cleanup_interval(Some(Duration::from_secs(6 * 3600)))
+        .cleanup_interval(Some(Duration::from_hours(6)))
         .build();
     let user = User::sign_in(&sessions, "alice").await.unwrap();
     eventually("it is silent for longer than a feed", async || {

@@ -61,7 +61,7 @@ const MIXED: Duration = Duration::from_secs(5);
 /// The timeout of calls that must time out. No test needs a single call to succeed within it.
 const SHORT: Duration = Duration::from_secs(1);
 /// The time after which a test counts as hung.
-const HUNG: Duration = Duration::from_secs(300);
+const HUNG: Duration = Duration::from_mins(5);
 
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();

@@ -66,7 +66,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "RemembersEndsForTwoMinutes",
-            || suite(RemembersEndsFor(|_, _| Duration::from_secs(120))),
+            || suite(RemembersEndsFor(|_, _| Duration::from_mins(2))),
             &[
                 "clause_01_an_ended_id_is_refused_for_60_s",
                 "clause_03_what_ended_is_told_for_60_s",

@@ -1,5 +1,6 @@
 //! Faults that show only on a busy database of several nodes, or on one that refuses requests.
 
+use std::assert_matches;
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::future::ready;
@@ -65,7 +66,7 @@ pub(crate) fn trials() -> [Trial; 3] {
         }),
         trial("nodes::a_switch_without_effect_checks_nothing", || {
             let outcome = refusing(Refusal::None).run_case(REFUSAL);
-            assert!(matches!(outcome, Outcome::Ignored(_)), "{outcome:?}");
+            assert_matches!(outcome, Outcome::Ignored(_));
         }),
     ]
 }

@@ -246,7 +246,7 @@ impl Transaction for MistakenTransaction {
     async fn now(&mut self) -> Result<Timestamp, Failure> {
         let now = self.transaction.now().await?;
         Ok(match self.mistake {
-            Mistake::LocalTime => now + Duration::from_secs(60 * 60),
+            Mistake::LocalTime => now + Duration::from_hours(1),
             _ => self.early.unwrap_or(now),
         })
     }

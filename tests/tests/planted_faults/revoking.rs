@@ -78,7 +78,7 @@ pub(crate) fn planted() -> Vec<Planted> {
         ),
         caught(
             "DropsFencesEarly",
-            || suite(DropsFences::after(Duration::from_secs(5 * 60))),
+            || suite(DropsFences::after(Duration::from_mins(5))),
             &["clause_12_a_fence_outlives_every_ticket_older_than_it"],
         ),
         caught(

@@ -34,7 +34,7 @@ use test_support::sqlite::File;
 
 /// The timeout of a case. Random histories make thousands of calls, here beside the cases of
 /// other stores.
-const CASE_TIMEOUT: Duration = Duration::from_secs(600);
+const CASE_TIMEOUT: Duration = Duration::from_mins(10);
 
 fn main() -> ExitCode {
     let redis = || RedisStore::builder(test_servers::redis().url());

@@ -1,5 +1,6 @@
 //! Durations and sizes at zero and at their maximum.
 
+use std::assert_matches;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -218,9 +219,8 @@ async fn encryption_obeys_one_bound_while_the_others_are_at_their_maximum() {
                 let _ = insert(name).await;
             }
             let refused = insert(20).await.unwrap_err();
-            assert!(
-                matches!(&refused, SessionError::Store(error) if error.kind() == ErrorKind::TooLarge),
-                "{refused:?}"
+            assert_matches!(
+                &refused, SessionError::Store(error) if error.kind() == ErrorKind::TooLarge
             );
         }
     }

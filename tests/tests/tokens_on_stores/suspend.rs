@@ -1,6 +1,7 @@
 //! A server's wall clock leaps ahead of its monotonic one. After a suspend, the store's clock has
 //! moved as far. After a wrong jump, it has not.
 
+use std::assert_matches;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,9 +26,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::{SECRET, refresh_of, trade};
 
-const TOKEN_LIFE: Duration = Duration::from_secs(180);
+const TOKEN_LIFE: Duration = Duration::from_mins(3);
 const SUSPEND: Duration = Duration::from_secs(200);
-const HOUR: Duration = Duration::from_secs(3600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// The round trip of a store that has to wake up.
 const WAKING: Duration = Duration::from_millis(1200);
@@ -344,10 +345,7 @@ async fn the_code_of_a_web_view_expires_in_a_suspend_and_survives_a_wrong_jump()
     let code = site.other.web_view_code(refresh_of(&phone)).await.unwrap();
     site.suspend();
     let opened = view().open_web_view(&code).await;
-    assert!(
-        matches!(opened, Err(SessionError::InvalidCode)),
-        "{opened:?}"
-    );
+    assert_matches!(opened, Err(SessionError::InvalidCode));
 }
 
 #[tokio::test(start_paused = true)]

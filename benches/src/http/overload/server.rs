@@ -57,7 +57,7 @@ exec docker run --rm --interactive --user nobody --volume /usr:/usr:ro \
 /// A quota under which the server is not the bottleneck.
 pub(super) const AMPLE: f64 = 1.0;
 
-const START_TIMEOUT: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A server that runs until it is dropped.
 pub(super) struct Server {

@@ -28,7 +28,7 @@ const MIN_ID: usize = 16;
 /// let adopted = Adopted::new("k3x9w0qv7m2p5z8r1t4y6u0b3n7c5d2f")
 ///     .user(17)
 ///     .entry("cart", &["a book"])
-///     .expires_in(Duration::from_secs(3 * 24 * 60 * 60))
+///     .expires_in(Duration::from_hours(3 * 24))
 ///     .remember();
 /// ```
 #[derive(Clone)]

@@ -36,7 +36,7 @@ type Find = dyn Fn(String) -> BoxFuture<'static, Result<Option<Adopted>, BoxErro
 /// # struct Row { key: String, user_id: u64, cart: Vec<u32> }
 /// # async fn legacy_session(_: &str) -> Result<Option<Row>, std::io::Error> { Ok(None) }
 ///
-/// const TWO_WEEKS: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+/// const TWO_WEEKS: Duration = Duration::from_hours(14 * 24);
 ///
 /// let adoption = Adoption::new(TWO_WEEKS, async |cookie| {
 ///     let Some(row) = legacy_session(&cookie).await? else { return Ok(None) };

@@ -23,7 +23,7 @@ use crate::time::whole_millis;
 /// The reserved subject under which announcements are stored.
 const ANNOUNCEMENTS: &str = "session:adoption";
 /// The time after which the announcement is written again.
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 /// Says that the application adopts sessions. It has no content: its expiry gives their lifetime,
 /// and a process without the encryption key can read that, too.

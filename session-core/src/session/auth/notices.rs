@@ -20,7 +20,7 @@ use crate::store::metadata::{self, Metadata, NOTICES, Stored};
 use crate::store::{Remember, StoreError};
 
 /// The time for which a notice is kept while the application is not running.
-const RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const RETENTION: Duration = Duration::from_hours(7 * 24);
 
 /// An action of an administrator.
 #[derive(Debug, Serialize, Deserialize)]

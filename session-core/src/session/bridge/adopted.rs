@@ -21,7 +21,7 @@ use crate::session::users::BoxError;
 use crate::time::Timestamp;
 
 /// The most by which the clock that dated a legacy session is taken to be ahead of ours.
-const CLOCK_SKEW: Duration = Duration::from_secs(5 * 60);
+const CLOCK_SKEW: Duration = Duration::from_mins(5);
 
 /// A session in the peer's store.
 pub struct OldSession {

@@ -32,7 +32,7 @@ use crate::ticket::Ticket;
 use crate::time::Timestamp;
 
 /// Added to the life of an index, which is written before its session and must not expire first.
-const MARGIN: Duration = Duration::from_secs(60);
+const MARGIN: Duration = Duration::from_mins(1);
 
 /// The names that an OpenID provider has for a session: the claims of its ID token, or of its
 /// logout token.
@@ -311,7 +311,7 @@ impl Sessions {
     /// ```
     /// # use std::time::Duration;
     /// # test_example::sessions(async |sessions| {
-    /// sessions.note_use("voucher 17", Duration::from_secs(600)).await?;
+    /// sessions.note_use("voucher 17", Duration::from_mins(10)).await?;
     /// assert!(sessions.was_used("voucher 17").await?);
     /// # Ok(()) });
     /// ```
@@ -331,7 +331,7 @@ impl Sessions {
     /// ```
     /// # use std::time::Duration;
     /// # test_example::sessions(async |sessions| {
-    /// assert!(sessions.note_use("voucher 17", Duration::from_secs(600)).await?);
+    /// assert!(sessions.note_use("voucher 17", Duration::from_mins(10)).await?);
     /// assert!(sessions.was_used("voucher 17").await?);
     /// # Ok(()) });
     /// ```

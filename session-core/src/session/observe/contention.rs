@@ -16,7 +16,7 @@ pub(crate) struct ContentionLog(Throttle<Timestamp>);
 
 impl Default for ContentionLog {
     fn default() -> Self {
-        Self(Throttle::new(1, Duration::from_secs(60)))
+        Self(Throttle::new(1, Duration::from_mins(1)))
     }
 }
 

@@ -14,7 +14,7 @@ use crate::store::{ErrorKind, Figure, StoreError, StoreStatus};
 
 /// The shortest time between two estimates of the number of sessions. Each reads a few hundred of
 /// them.
-const ESTIMATE_EVERY: Duration = Duration::from_secs(60);
+const ESTIMATE_EVERY: Duration = Duration::from_mins(1);
 
 /// The values of the label `call`: the methods of a store.
 const CALLS: [&str; 8] = [

@@ -21,7 +21,7 @@ use crate::time::Timestamp;
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 /// An outage is over if no call has failed for this time, even if nobody has retried what failed.
-const MAX_SILENCE: Duration = Duration::from_secs(10 * 60);
+const MAX_SILENCE: Duration = Duration::from_mins(10);
 
 /// The kind of a call, from the least to the most demanding: a store that is full or read-only can
 /// still do the first kinds.
@@ -302,7 +302,7 @@ impl Tracker {
         let problem = format!("{}: {}", operation.effect(), error.in_words());
         outage.problem = (operation, problem.clone());
 
-        let cause = error.source().map(ToString::to_string).unwrap_or_default();
+        let cause = error.source().map_or_default(ToString::to_string);
         let is_new = outage.logged.add_if_new(operation, reason, cause, now);
         is_new.then_some(OutageReport::Problem(problem))
     }
@@ -318,6 +318,8 @@ impl Tracker {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// Plays calls, each with its second and its error (`None` for a success), and returns what is
@@ -411,10 +413,10 @@ mod tests {
         // The problem is gone at once, but the end is only reported after `QUIET_PERIOD`.
         assert_eq!(outages.has_space(at(1)), None);
         assert_eq!(outages.problems().count(), 0);
-        assert!(matches!(
+        assert_matches!(
             outages.has_space(at(6)),
             Some(OutageReport::Over { calls: 1, .. })
-        ));
+        );
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::store::StoreError;
 use crate::store::throttle::Throttle;
 use crate::time::Timestamp;
 
-const INTERVAL: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(crate) struct SizeLog {

@@ -22,7 +22,7 @@ use crate::token::SessionToken;
 
 /// The time that a change may take to reach all nodes of a cluster, with the difference of their
 /// clocks.
-const LONGEST_LAG: Duration = Duration::from_secs(60);
+const LONGEST_LAG: Duration = Duration::from_mins(1);
 
 /// A request polls for such a change this many times, over half a second.
 const RETRIES: u32 = 10;

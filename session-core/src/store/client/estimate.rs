@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
-    const HOUR: Duration = Duration::from_secs(3600);
+    const HOUR: Duration = Duration::from_hours(1);
     const SERVER: Timestamp = Timestamp::from_millis(2_000_000_000_000);
 
     #[tokio::test(start_paused = true)]

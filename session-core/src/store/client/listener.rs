@@ -20,7 +20,7 @@ use crate::store::contract::feed::{Feed, FeedItem, FeedPublisher};
 const LOG_TARGET: &str = "session_core::store::listener";
 
 /// The time without readers after which a listener disconnects.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// The interval at which it checks whether its last reader has gone.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

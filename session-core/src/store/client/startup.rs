@@ -10,7 +10,7 @@ const LOG_TARGET: &str = "session_core::store::startup";
 const SLOW: Duration = Duration::from_secs(5);
 
 /// A paused serverless database can need 30 s or more for its first login.
-const MIN_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
+const MIN_LOGIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Returns the timeout of a migration's login, for a store whose calls have `timeout`.
 #[must_use]

@@ -35,7 +35,7 @@ impl Deadline {
     /// The deadline that is `timeout` from now, at most 30 years.
     #[must_use]
     pub fn after(timeout: Duration) -> Self {
-        const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
+        const NEVER: Duration = Duration::from_hours(30 * 365 * 24);
         Self(now() + timeout.min(NEVER))
     }
 

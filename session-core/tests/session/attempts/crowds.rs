@@ -87,7 +87,7 @@ async fn a_large_limit_for_a_client_is_obeyed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_large_limit_for_an_account_is_obeyed_and_cleared() {
-    let pins = AttemptLimit::new("pin", 120, Duration::from_secs(600)).per_client(500);
+    let pins = AttemptLimit::new("pin", 120, Duration::from_mins(10)).per_client(500);
     for (limit, per_pair) in [(PASSWORDS, 10), (pins, 120)] {
         let limit = limit.per_account(300);
         let server = World::new().sessions;

@@ -69,7 +69,7 @@ pub(super) const CALLS: &[Call] = &calls! { |session, request|
     "flash" => session.flash("Sent.").await?,
     "flash_messages" => session.flash_messages().await?,
     "csrf_token" => request.render_form(session.csrf_token().await?),
-    "expire_within" => session.expire_within(Duration::from_secs(600)).await?,
+    "expire_within" => session.expire_within(Duration::from_mins(10)).await?,
     "touch" => session.touch().await?,
     // Its result depends on what happens later, so only its effect on the other call is judged.
     "ended" => drop(timeout(Duration::from_millis(50), session.ended()).await),

@@ -39,8 +39,8 @@ fn full() -> (Header, Vec<(&'static str, &'static str)>) {
         created_at: at(2_000_000_000_000),
         last_seen_at: at(2_000_000_060_000),
         deadline: at(2_000_043_200_000),
-        idle: Some(Duration::from_secs(1_800)),
-        renewal: Some(Duration::from_secs(900)),
+        idle: Some(Duration::from_mins(30)),
+        renewal: Some(Duration::from_mins(15)),
         slots: vec![
             slot(
                 0x11,

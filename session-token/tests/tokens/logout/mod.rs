@@ -120,7 +120,7 @@ async fn a_logout_token_ends_the_session_once() {
         assert_eq!(world.post(&token).await, 400);
         assert_eq!(world.how_many().await, 1);
         world.sessions.sign_out_user("alice").await.unwrap();
-        world.clock.advance(Duration::from_secs(60));
+        world.clock.advance(Duration::from_mins(1));
     }
 }
 

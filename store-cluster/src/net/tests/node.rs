@@ -209,7 +209,7 @@ pub(crate) fn local_node(peer: Peer, clock: Arc<dyn Clock>) -> LocalNode {
         peer,
         terms: ClusterTerms {
             sharding: [1; 8],
-            ticket_lifetime: Duration::from_secs(600),
+            ticket_lifetime: Duration::from_mins(10),
             max_skew: Duration::from_secs(10),
         },
         clock,

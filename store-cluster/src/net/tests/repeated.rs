@@ -1,5 +1,6 @@
 //! A member that repeats old frames on its own link.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -99,14 +100,10 @@ impl Member {
     fn create(&mut self, byte: u8) -> SessionId {
         let now = self.now();
         let id = SessionId::from_bytes([byte; 16]);
-        let timeouts =
-            Timeouts::new(Duration::from_secs(3_600)).with_idle(Duration::from_secs(1_800));
+        let timeouts = Timeouts::new(Duration::from_hours(1)).with_idle(Duration::from_mins(30));
         let new = NewRecord::new(SecretHash::from_bytes([byte; 32]), timeouts);
         let written = self.replica.create(now, id, &new, &mut Effects::new());
-        assert!(matches!(
-            written.unwrap().outcome,
-            CreateOutcome::Created(_)
-        ));
+        assert_matches!(written.unwrap().outcome, CreateOutcome::Created(_));
         id
     }
 

@@ -15,7 +15,7 @@ use crate::wire::{LockId, LockStep};
 /// The most by which the writes under one lock move the hybrid clock: millions of stamps.
 const WRITING: Duration = Duration::from_millis(100);
 /// The longest life of a request, and so the most by which overruling one moves a hybrid clock.
-const MAX_LIFE: Duration = Duration::from_secs(60);
+const MAX_LIFE: Duration = Duration::from_mins(1);
 
 /// This node's request for the lock on one shard. All its conditional writes to the shard share it.
 #[derive(Debug)]

@@ -13,7 +13,7 @@ const HOUR: u64 = 3_600;
 fn lasting(seconds: u64) -> NewRecord {
     NewRecord::new(
         hash(1),
-        Timeouts::new(Duration::from_secs(seconds)).with_idle(Duration::from_secs(1_800)),
+        Timeouts::new(Duration::from_secs(seconds)).with_idle(Duration::from_mins(30)),
     )
 }
 

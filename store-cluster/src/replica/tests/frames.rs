@@ -1,5 +1,6 @@
 //! Frames that arrive late, repeatedly, never, or with nonsense in them.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -133,6 +134,6 @@ fn a_frame_of_a_version_that_was_not_agreed_on_is_refused() {
     let mut frame = Vec::new();
     Message::HeadRequest { lookup: 1 }.write(VERSION + 1, 100, &mut frame);
     let refused = give(&mut other, one.me(), &frame);
-    assert!(matches!(refused, Err(FrameError::Malformed(_))));
+    assert_matches!(refused, Err(FrameError::Malformed(_)));
     assert!(frames(&mut other, &one).is_empty(), "nothing is answered");
 }

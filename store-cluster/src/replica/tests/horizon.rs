@@ -184,7 +184,7 @@ fn an_old_copy_does_not_revive_a_session_that_a_full_node_has_removed() {
     let next = SessionId::from_bytes([5; 16]);
     let new = NewRecord::new(
         hash(5),
-        Timeouts::new(Duration::from_secs(3_600)).with_idle(Duration::from_secs(1_800)),
+        Timeouts::new(Duration::from_hours(1)).with_idle(Duration::from_mins(30)),
     );
     one.create(after(2), next, &new, &mut Effects::new())
         .unwrap();

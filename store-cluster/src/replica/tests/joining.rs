@@ -1,5 +1,6 @@
 //! Nodes that join, and what they know about sessions meanwhile.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -229,6 +230,6 @@ fn the_reply_to_a_lookup_survives_the_node_that_sent_it() {
 
     talk(&mut asker, &mut third);
     let at_third = third.load(NOW, lives, LookedUp::Yes);
-    assert!(matches!(at_third, Ok(LoadOutcome::Live(_))), "{at_third:?}");
-    assert!(matches!(third.state_of(ended), Some(State::Dead(_))));
+    assert_matches!(at_third, Ok(LoadOutcome::Live(_)));
+    assert_matches!(third.state_of(ended), Some(State::Dead(_)));
 }

@@ -1,5 +1,6 @@
 //! The limit on the sessions of a user, when they come together from several nodes.
 
+use std::assert_matches;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use super::support::{NOW, change, create, delete, frames, give, hash, link, pair
 use crate::replica::{Effect, Effects, Now, Replica, ReplicaOptions};
 use crate::state::Incarnation;
 
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 fn alice() -> Subject {
     Subject::new("alice").unwrap()
@@ -39,13 +40,13 @@ fn sign_in(
 
     let new = NewRecord::new(
         hash(1),
-        Timeouts::new(lasts).with_idle(Duration::from_secs(1_800)),
+        Timeouts::new(lasts).with_idle(Duration::from_mins(30)),
     )
     .with_predecessor(replaces);
     let ticket = at.ticket(now, &alice()).unwrap();
     let signed_in = at.sign_in(now, &ticket, id, &new, limit, &mut Effects::new());
     let outcome = signed_in.unwrap().outcome;
-    assert!(matches!(outcome, SignInOutcome::Admitted { .. }));
+    assert_matches!(outcome, SignInOutcome::Admitted { .. });
     id
 }
 

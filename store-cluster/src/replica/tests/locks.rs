@@ -1,5 +1,6 @@
 //! Locks, frame by frame: the orders of events that random runs rarely find.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::JsonText;
@@ -241,7 +242,7 @@ fn a_full_queue_refuses_writes_until_it_has_room_again() {
         let plain = queue(&mut y, NOW, id, set("3"));
 
         let refused = try_queue(&mut y, NOW, id, set("4"));
-        assert!(matches!(refused, Err(ReplicaError::QueueFull)));
+        assert_matches!(refused, Err(ReplicaError::QueueFull));
         talk(&mut x, &mut y);
         assert!(has_won(plain));
     }

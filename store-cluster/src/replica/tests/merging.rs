@@ -1,5 +1,7 @@
 //! Changes of one session on two nodes at the same time.
 
+use std::assert_matches;
+
 use session_core::store::record::{Renewal, SecretVerdict};
 use session_core::store::{Change, LoadOutcome, Remember};
 
@@ -36,10 +38,7 @@ fn a_secret_that_is_refused_on_one_node_and_first_presented_on_another_is_refuse
                 "{refused} of {record:?}"
             );
         }
-        assert!(matches!(
-            record.judge(&hash(3), NOW.wall),
-            SecretVerdict::Accepted(_)
-        ));
+        assert_matches!(record.judge(&hash(3), NOW.wall), SecretVerdict::Accepted(_));
     }
     assert_eq!(one.digest(NOW.wall), other.digest(NOW.wall));
 }
@@ -61,7 +60,7 @@ fn a_revocation_refuses_a_secret_that_another_node_issues_without_knowing_of_it(
         let record = replica.record_of(id).unwrap();
         let verdict = |secret| record.judge(&hash(secret), NOW.wall.shifted(-9_000));
         assert_eq!(verdict(1), SecretVerdict::Superseded);
-        assert!(matches!(verdict(2), SecretVerdict::Accepted(_)));
+        assert_matches!(verdict(2), SecretVerdict::Accepted(_));
         assert_eq!(verdict(3), SecretVerdict::Unknown);
     }
 }

@@ -1,5 +1,6 @@
 //! Replicas whose frames a test transports, and what tests do with them.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::Timeouts;
@@ -88,7 +89,7 @@ pub(super) fn talk(one: &mut Replica, other: &mut Replica) -> Vec<Vec<u8>> {
 
 pub(super) fn create(at: &mut Replica, byte: u8) -> SessionId {
     let id = SessionId::from_bytes([byte; 16]);
-    let timeouts = Timeouts::new(Duration::from_secs(3_600)).with_idle(Duration::from_secs(1_800));
+    let timeouts = Timeouts::new(Duration::from_hours(1)).with_idle(Duration::from_mins(30));
     let new = NewRecord::new(hash(byte), timeouts);
     let written = at.create(NOW, id, &new, &mut Effects::new());
     assert!(written.unwrap().seq.is_some());
@@ -112,8 +113,5 @@ pub(super) const fn hash(byte: u8) -> SecretHash {
 
 pub(super) fn change(at: &mut Replica, id: SessionId, change: &Change) {
     let applied = at.apply(NOW, id, change, LookedUp::Yes, &mut Effects::new());
-    assert!(matches!(
-        applied.unwrap().outcome,
-        ApplyOutcome::Applied { .. }
-    ));
+    assert_matches!(applied.unwrap().outcome, ApplyOutcome::Applied { .. });
 }

@@ -1,5 +1,7 @@
 //! A client's next request sees what its last one did, on any node, although a packet is late.
 
+use std::assert_matches;
+
 use session_core::SessionError;
 
 use super::checks::SETTLE;
@@ -105,10 +107,7 @@ fn a_renewed_cookie_is_kept_while_the_nodes_that_know_it_are_silent() {
     let written = world.request(2, |sessions| async move {
         cookie.open(&sessions).insert("note", &1).await
     });
-    assert!(
-        matches!(written, Err(SessionError::Superseded)),
-        "{written:?}"
-    );
+    assert_matches!(written, Err(SessionError::Superseded));
 
     world.wait(1);
     assert_eq!(world.visit(2, 0, None).unwrap().answer, Answer::Served);

@@ -17,7 +17,7 @@ use crate::simulation::ledger::Acked;
 use crate::state::Incarnation;
 
 /// The lifetime of a session: longer than a story, and shorter than the error of a wrong clock.
-const LIFETIME: Duration = Duration::from_secs(50 * 60);
+const LIFETIME: Duration = Duration::from_mins(50);
 /// The seconds after which a cookie is renewed: fewer than pass between two events.
 pub(super) const RENEWAL: u64 = 10;
 

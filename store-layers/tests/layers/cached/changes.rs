@@ -1,5 +1,7 @@
 //! Changes through a cache, and what is known of a session after them.
 
+use std::assert_matches;
+
 use session_core::store::{ApplyOutcome, Change, Remember, SessionStore};
 
 use super::{any, set, with_copy};
@@ -27,13 +29,13 @@ async fn no_change_is_refused_or_guarded_by_a_copy() {
     let guarded = |revision| set("a", "2").guarded_by(revision);
     let (by_copy, by_source) = (guarded(copy.revision()), guarded(record.revision()));
     let refused = cache.apply(id, &by_copy, Some(&copy)).await;
-    assert!(matches!(refused, Ok(ApplyOutcome::Conflict)));
+    assert_matches!(refused, Ok(ApplyOutcome::Conflict));
     let applied = cache.apply(id, &by_source, Some(&copy)).await;
-    assert!(matches!(applied, Ok(ApplyOutcome::Applied { .. })));
+    assert_matches!(applied, Ok(ApplyOutcome::Applied { .. }));
 
     source.delete(id, Remember::Id).await.unwrap();
     let late = cache.apply(id, &Change::new().touch(), Some(&copy)).await;
-    assert!(matches!(late, Ok(ApplyOutcome::Absent)));
+    assert_matches!(late, Ok(ApplyOutcome::Absent));
 }
 
 /// A change elsewhere to another entry is not undone by one that begins from a stale copy.

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::source::Source;
 use super::{BOUND, any, cached_by, create, create_of, leased, set};
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 
 #[tokio::test(start_paused = true)]
 async fn entries_that_another_server_changed_are_seen_within_the_age_of_a_copy() {

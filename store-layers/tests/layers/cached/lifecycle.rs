@@ -17,7 +17,7 @@ async fn a_session_that_is_only_read_is_touched_once_in_an_interval_and_read_fro
     let cache = builder.start().unwrap();
     leased(&cache).await;
     let builder = Sessions::builder(cache.clone()).clock(clock.clone());
-    let sessions = builder.touch_interval(Duration::from_secs(60)).build();
+    let sessions = builder.touch_interval(Duration::from_mins(1)).build();
 
     let visit = sessions.open(sessions.read([]));
     visit.insert("cart", &1).await.unwrap();

@@ -22,7 +22,7 @@ use store_layers::{Cached, CachedBuilder};
 use self::source::Source;
 
 const BOUND: Duration = Duration::from_secs(10);
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// A source, and a cache in front of it whose copies grow old, by a clock that stands still.
 fn cached() -> (Source, Cached<Source>) {

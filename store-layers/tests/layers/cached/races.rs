@@ -1,5 +1,6 @@
 //! Loads, changes and ends that overtake each other, by seeds: one seed, one order.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -123,7 +124,7 @@ async fn change_and_read(cache: Cached<Source>, id: SessionId, task: u64, seed: 
         after_a_while(&mut rng).await;
         let value = number.to_string();
         let applied = cache.apply(id, &set(&name, &value), None).await.unwrap();
-        assert!(matches!(applied, ApplyOutcome::Applied { .. }));
+        assert_matches!(applied, ApplyOutcome::Applied { .. });
         for _ in 0..3 {
             let record = any(&cache, id).await.unwrap();
             assert_eq!(record.get(&name), Some(&*value), "seed {seed}");
@@ -171,10 +172,10 @@ async fn what_a_revoke_or_a_sign_in_ended_is_dead_when_it_returns() {
     for id in [first, second] {
         let ticket = cache.ticket(&subject).await.unwrap();
         let admission = cache.sign_in(&ticket, id, &new_record(), limit).await;
-        assert!(matches!(
+        assert_matches!(
             admission,
             Ok(session_core::store::SignInOutcome::Admitted { .. })
-        ));
+        );
         let loads = source.loads();
         assert!(any(&cache, id).await.is_some());
         assert_eq!(source.loads(), loads, "its copy is there at once");

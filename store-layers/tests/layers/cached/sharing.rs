@@ -1,5 +1,7 @@
 //! Callers that load at the same time share a load.
 
+use std::assert_matches;
+
 use session_core::store::{ErrorKind, Freshness, Remember, SessionId, SessionStore, Shard};
 use tokio::task::JoinHandle;
 
@@ -27,7 +29,7 @@ async fn callers_that_arrive_during_a_load_share_the_next_one() {
     source.hold_loads(false);
     for pending in others.into_iter().chain([first, elsewhere]) {
         let loaded = pending.await.unwrap().unwrap();
-        assert!(matches!(loaded, session_core::store::LoadOutcome::Live(_)));
+        assert_matches!(loaded, session_core::store::LoadOutcome::Live(_));
     }
     assert_eq!(source.loads(), 3);
 }
@@ -44,12 +46,9 @@ async fn no_call_is_served_by_a_load_that_began_before_it() {
     feed_delivered().await;
     source.hold_loads(false);
     let before = before.await.unwrap().unwrap();
-    assert!(matches!(before, session_core::store::LoadOutcome::Live(_)));
+    assert_matches!(before, session_core::store::LoadOutcome::Live(_));
     let after = after.await.unwrap().unwrap();
-    assert!(
-        matches!(after, session_core::store::LoadOutcome::Ended(_)),
-        "{after:?}"
-    );
+    assert_matches!(after, session_core::store::LoadOutcome::Ended(_));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,7 @@
 //! Each call to either store failing: what the contract says of the outcome.
 
+use std::assert_matches;
+
 use session_core::LimitPolicy;
 use session_core::store::{
     Applied, ApplyOutcome, Change, CreateOutcome, ErrorKind, Freshness, LoadOutcome, Remember,
@@ -37,9 +39,9 @@ async fn while_one_store_is_unreachable_the_other_serves_its_own_and_nothing_is_
             };
             gone.fail_all(&Verb::ALL, Fault::Refused);
             let loaded = server.load(ours, Freshness::Any).await.unwrap();
-            assert!(matches!(loaded, LoadOutcome::Live(_)));
+            assert_matches!(loaded, LoadOutcome::Live(_));
             let touched = server.apply(ours, &Change::new().touch(), None).await;
-            assert!(matches!(touched.unwrap(), ApplyOutcome::Applied { .. }));
+            assert_matches!(touched.unwrap(), ApplyOutcome::Applied { .. });
             for id in [theirs, fresh_id()] {
                 let kinds = [
                     server.load(id, Freshness::Any).await.err(),
@@ -56,10 +58,10 @@ async fn while_one_store_is_unreachable_the_other_serves_its_own_and_nothing_is_
             assert!(server.delete(ours, Remember::Id).await.unwrap());
             // What ended there is known to have ended.
             let loaded = server.load(ours, Freshness::Source).await.unwrap();
-            assert!(matches!(loaded, LoadOutcome::Ended(_)));
+            assert_matches!(loaded, LoadOutcome::Ended(_));
             gone.heal();
             let loaded = server.load(theirs, Freshness::Source).await.unwrap();
-            assert!(matches!(loaded, LoadOutcome::Live(_)));
+            assert_matches!(loaded, LoadOutcome::Live(_));
         }
     }
 }
@@ -98,7 +100,7 @@ async fn a_create_that_fails_made_nothing_or_is_unknown() {
                 let error = answer.unwrap_err();
                 let loaded = world.switched.load(id, Freshness::Source).await.unwrap();
                 if error.applied() == Applied::No {
-                    assert!(matches!(loaded, LoadOutcome::Absent), "{number} {fault:?}");
+                    assert_matches!(loaded, LoadOutcome::Absent, "{number} {fault:?}");
                 }
             }
         }
@@ -116,11 +118,11 @@ async fn an_id_that_is_taken_is_refused_wherever_it_is() {
         for id in taken {
             let server = world.server(number);
             let created = server.create(id, &new_record()).await.unwrap();
-            assert!(matches!(created, CreateOutcome::Exists));
+            assert_matches!(created, CreateOutcome::Exists);
             for limit in [None, at_most(5, LimitPolicy::Refuse)] {
                 let ticket = server.ticket(&world.alice).await.unwrap();
                 let answer = server.sign_in(&ticket, id, &new_record(), limit).await;
-                assert!(matches!(answer.unwrap(), SignInOutcome::Exists));
+                assert_matches!(answer.unwrap(), SignInOutcome::Exists);
             }
         }
     }

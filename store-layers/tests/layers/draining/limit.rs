@@ -1,5 +1,7 @@
 //! The limit, which holds in each store.
 
+use std::assert_matches;
+
 use session_core::LimitPolicy;
 use session_core::store::{SessionStore, SignInOutcome};
 
@@ -13,7 +15,7 @@ async fn the_limit_holds_in_the_store_that_a_sign_in_goes_to() {
         let server = world.server(number);
         let ticket = server.ticket(&world.alice).await.unwrap();
         let (id, answer) = world.sign_in(server, &ticket, limit).await;
-        assert!(matches!(answer.unwrap(), SignInOutcome::Admitted { .. }));
+        assert_matches!(answer.unwrap(), SignInOutcome::Admitted { .. });
         assert!(world.listed().await.contains(&id));
         for store in [&world.old, &world.new] {
             assert!(ids(&store.inner, &world.alice).await.len() <= 2);

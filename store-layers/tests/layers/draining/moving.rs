@@ -1,5 +1,7 @@
 //! The steps of a move, and what both stores do together.
 
+use std::assert_matches;
+
 use session_core::ManualClock;
 use session_core::store::feed::FeedItem;
 use session_core::store::{
@@ -30,7 +32,7 @@ async fn sessions_stay_where_they_were_made_and_both_servers_serve_both() {
                 .apply(id, &Change::new().touch(), None)
                 .await
                 .unwrap();
-            assert!(matches!(used, ApplyOutcome::Applied { .. }));
+            assert_matches!(used, ApplyOutcome::Applied { .. });
             assert!(is_live(server, id).await);
         }
     }
@@ -39,11 +41,11 @@ async fn sessions_stay_where_they_were_made_and_both_servers_serve_both() {
     for id in [before, after] {
         assert!(!world.switched.delete(id, Remember::Id).await.unwrap());
         let loaded = world.reading.load(id, Freshness::Source).await.unwrap();
-        assert!(matches!(loaded, LoadOutcome::Ended(_)));
+        assert_matches!(loaded, LoadOutcome::Ended(_));
         // And ids that ended in either are refused by both.
         for number in 0..2 {
             let again = world.server(number).create(id, &new_record()).await;
-            assert!(matches!(again.unwrap(), CreateOutcome::Exists));
+            assert_matches!(again.unwrap(), CreateOutcome::Exists);
         }
     }
 }
@@ -82,9 +84,9 @@ async fn a_ticket_of_the_old_store_alone_is_good_until_the_switch() {
     let world = World::new();
     let ticket = world.old.ticket(&world.alice).await.unwrap();
     let (_, answer) = world.sign_in(&world.reading, &ticket, None).await;
-    assert!(matches!(answer.unwrap(), SignInOutcome::Admitted { .. }));
+    assert_matches!(answer.unwrap(), SignInOutcome::Admitted { .. });
     let (_, answer) = world.sign_in(&world.switched, &ticket, None).await;
-    assert!(matches!(answer.unwrap(), SignInOutcome::Revoked));
+    assert_matches!(answer.unwrap(), SignInOutcome::Revoked);
 }
 
 /// A ticket of a server that has not switched signs in at one that has, and the other way round.
@@ -94,7 +96,7 @@ async fn a_ticket_outlives_the_switch() {
         let world = World::new();
         let ticket = world.server(from).ticket(&world.alice).await.unwrap();
         let (id, answer) = world.sign_in(world.server(to), &ticket, None).await;
-        assert!(matches!(answer.unwrap(), SignInOutcome::Admitted { .. }));
+        assert_matches!(answer.unwrap(), SignInOutcome::Admitted { .. });
         assert_eq!(world.listed().await, [id]);
     }
 }
@@ -112,7 +114,7 @@ async fn a_store_that_is_draining_can_be_drained() {
         let ticket = outer.ticket(&world.alice).await.unwrap();
         let id = world.id();
         let answer = outer.sign_in(&ticket, id, &new_record(), None).await;
-        assert!(matches!(answer.unwrap(), SignInOutcome::Admitted { .. }));
+        assert_matches!(answer.unwrap(), SignInOutcome::Admitted { .. });
         id
     };
     let a = sign_in().await;

@@ -1,5 +1,6 @@
 //! Signing out everywhere, over both stores.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use session_core::LimitPolicy;
@@ -55,7 +56,7 @@ async fn no_session_of_an_older_ticket_survives_a_revoke() {
 
         let ticket = world.switched.ticket(&world.alice).await.unwrap();
         let (id, answer) = world.sign_in(&world.switched, &ticket, None).await;
-        assert!(matches!(answer.unwrap(), SignInOutcome::Admitted { .. }));
+        assert_matches!(answer.unwrap(), SignInOutcome::Admitted { .. });
         assert_eq!(world.listed().await, [id]);
     }
 }
@@ -76,7 +77,7 @@ async fn a_revoke_that_the_old_store_fails_is_unknown_and_has_closed_the_new_one
     world.old.heal();
     assert_eq!(world.listed().await, [old]);
     let (_, answer) = world.sign_in(&world.switched, &ticket, None).await;
-    assert!(matches!(answer.unwrap(), SignInOutcome::Revoked));
+    assert_matches!(answer.unwrap(), SignInOutcome::Revoked);
     // And again, to the end.
     assert_eq!(
         world.switched.revoke(&world.alice, None).await.unwrap(),

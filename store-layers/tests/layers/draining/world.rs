@@ -1,5 +1,6 @@
 //! Two stores by one clock, a server that has switched and one that has not.
 
+use std::assert_matches;
 use std::num::NonZeroUsize;
 
 use session_core::store::record::{SecretHash, SessionSecret};
@@ -64,7 +65,7 @@ impl World {
         let ticket = server.ticket(&self.alice).await.unwrap();
         let new = NewRecord::new(secret, Timeouts::default());
         let admission = server.sign_in(&ticket, id, &new, None).await.unwrap();
-        assert!(matches!(admission, SignInOutcome::Admitted { .. }));
+        assert_matches!(admission, SignInOutcome::Admitted { .. });
         let change = Change::new().promote(secret);
         server.apply(id, &change, None).await.unwrap();
         self.clock.advance(std::time::Duration::from_millis(1));

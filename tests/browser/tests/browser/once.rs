@@ -48,7 +48,7 @@ async fn a_late_code_and_a_typo(tab: &Tab, site: &Site, clock: &ManualClock) {
     };
 
     let code = begin().await;
-    clock.advance(Duration::from_secs(11 * 60));
+    clock.advance(Duration::from_mins(11));
     enter(&code).await;
     tab.says("sign-in has expired").await;
 

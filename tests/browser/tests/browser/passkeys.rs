@@ -24,7 +24,7 @@ use crate::any_tab::AnyTab;
 use crate::chromium::{Chromium, Tab};
 use crate::people::fits;
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MINUTE: Duration = Duration::from_mins(1);
 const ADD: &str = "[data-passkey=create] button";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -15,7 +15,7 @@ use session_core::{
 use crate::proofs::Names;
 use crate::stories::{Browser, Failure};
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+const HOUR: Duration = Duration::from_hours(1);
 const CODE: Key<u32> = Key::new("code");
 const NEW_ADDRESS: LinkPurpose<String> = LinkPurpose::new("new address", HOUR, |user| user);
 const PINS: AttemptLimit = AttemptLimit::new("pin", 1, HOUR).per_client(1);

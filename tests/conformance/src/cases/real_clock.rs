@@ -1,6 +1,7 @@
 //! Expiry and purging without a test clock. The cases compare times that the store itself has
 //! given, so a busy machine does not fail them.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use session_core::Timeouts;
@@ -188,8 +189,9 @@ async fn clause_18_real_clock_purges_spare_what_has_not_expired(given: Context) 
     let outcome = given
         .sign_in(&old_ticket, given.id_of(&subject), None)
         .await;
-    assert!(
-        matches!(outcome.unwrap(), SignInOutcome::Revoked),
+    assert_matches!(
+        outcome.unwrap(),
+        SignInOutcome::Revoked,
         "A ticket from before a revoke must be refused. After 2 s and a purge it was not."
     );
 }

@@ -1,5 +1,6 @@
 //! The fixture of a scenario: an application on a store, its users, and the server.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -25,7 +26,7 @@ const USERS: usize = 12;
 pub(super) const LEAVERS: usize = 2;
 
 /// The longest wait for a server that is healthy again, before the outcomes are judged.
-const RECOVERY: Duration = Duration::from_secs(60);
+const RECOVERY: Duration = Duration::from_mins(1);
 
 pub(super) struct Fixture {
     pub(super) environment: Box<dyn Surroundings>,
@@ -338,6 +339,6 @@ impl Fixture {
 
 /// Waits a moment after a failure of the store. Any other error is a wrong outcome.
 async fn wait_for_store(error: SessionError) {
-    assert!(matches!(error, SessionError::Store(_)), "{error:?}");
+    assert_matches!(error, SessionError::Store(_));
     tokio::time::sleep(Duration::from_millis(100)).await;
 }

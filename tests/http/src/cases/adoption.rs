@@ -27,7 +27,7 @@ const PHONE: &str = "sessionid=the-phone-of-alice";
 
 async fn adopting(given: Given, ours: SessionCookie, former: PreviousCookie) -> World {
     let adoption = Adoption::new(
-        Duration::from_secs(86_400),
+        Duration::from_hours(24),
         async |cookie: String| match cookie.ends_with("-of-alice") {
             true => Ok(Some(Adopted::new(cookie).user("alice").entry("n", &7))),
             false => Err("the former system is down".into()),

@@ -224,7 +224,7 @@ async fn a_header_that_forbids_a_cdn_to_store_stays(given: Given) {
 
 /// SECURITY 106
 async fn a_page_that_only_checks_a_link_is_for_no_cache(given: Given) {
-    const HOUR: Duration = Duration::from_secs(60 * 60);
+    const HOUR: Duration = Duration::from_hours(1);
     const RESET: LinkPurpose<User> = LinkPurpose::new("reset", HOUR, |user| &user.email);
 
     let world = given.with_users().world().await;

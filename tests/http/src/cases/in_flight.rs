@@ -1,5 +1,6 @@
 //! Requests that are under way when their session ends, and requests whose client disconnects.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -204,7 +205,7 @@ async fn a_handler_that_has_taken_a_value_goes_on_when_its_client_goes_away(give
 
 async fn a_handler_that_has_spent_a_link_goes_on_when_its_client_goes_away(given: Given) {
     const RESET: LinkPurpose<User> =
-        LinkPurpose::new("reset", Duration::from_secs(60), |user| &user.email);
+        LinkPurpose::new("reset", Duration::from_mins(1), |user| &user.email);
     let world = given.with_users().world().await;
     let alice = world.signed_in("alice").await;
     let user = User::new("alice");
@@ -259,7 +260,7 @@ async fn a_factor_whose_client_has_gone_away_signs_nobody_out(given: Given) {
             } else {
                 session.confirm(&user, "hwk").await
             };
-            assert!(matches!(given, Err(SessionError::Committed)), "{given:?}");
+            assert_matches!(given, Err(SessionError::Committed));
             Ok(())
         })
         .await;
@@ -279,7 +280,7 @@ async fn a_clone_that_outlives_the_response_can_no_longer_write(given: Given) {
             tokio::spawn(async move {
                 responded.notified().await;
                 let refused = session.insert("n", &2).await.unwrap_err();
-                assert!(matches!(refused, SessionError::Committed));
+                assert_matches!(refused, SessionError::Committed);
                 tried.add_permits(1);
             });
             Ok(StatusCode::OK)

@@ -1,5 +1,6 @@
 //! Responses whose bodies go on after their heads.
 
+use std::assert_matches;
 use std::io;
 use std::sync::Arc;
 
@@ -34,7 +35,7 @@ async fn the_session_is_committed_before_the_head_and_later_edits_are_errors(giv
                 session.clear().await,
                 session.renew().await,
             ] {
-                assert!(matches!(late, Err(SessionError::Committed)));
+                assert_matches!(late, Err(SessionError::Committed));
             }
             let n: Option<u32> = session.get("n").await.unwrap();
             format!("{n:?}")

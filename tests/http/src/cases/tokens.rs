@@ -270,7 +270,7 @@ async fn signing_out_ends_a_token_at_once_except_for_stateless_checks(given: Giv
         assert_challenge(&fetch(&world, path, &bearer).await, INVALID);
     }
     assert_eq!(fetch(&world, "/stateless", &bearer).await.status(), 200);
-    world.clock.advance(Duration::from_secs(600));
+    world.clock.advance(Duration::from_mins(10));
     assert_eq!(fetch(&world, "/stateless", &bearer).await.status(), 401);
 }
 

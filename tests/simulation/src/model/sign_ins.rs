@@ -6,7 +6,7 @@ use super::{Checked, CredentialNo, End, Kind, Model, Moment, Proof, SessionNo, T
 use crate::moves::{Claims, Device, Factor, Login, Names, User};
 use crate::setup::{Feature, Lifetime, MINUTE, SECOND, Storage};
 
-const TICKET_LIFE: Duration = Duration::from_secs(10 * 60);
+const TICKET_LIFE: Duration = Duration::from_mins(10);
 
 /// The time within which two sign-ins of a user with one cookie count as one form.
 const DOUBLE_CLICK: Duration = Duration::from_secs(10);

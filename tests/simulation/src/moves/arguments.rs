@@ -58,7 +58,7 @@ pub(crate) struct Former(pub(crate) Option<User>, pub(crate) u8);
 /// It prints as its cookie.
 impl fmt::Display for Former {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.0.map_or("", User::name), self.1)
+        write!(f, "{}.{}", self.0.map_or_default(User::name), self.1)
     }
 }
 

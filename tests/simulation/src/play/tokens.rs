@@ -19,7 +19,7 @@ use crate::story::Point;
 use crate::world::Response;
 
 /// The shortest life of an access token: ten minutes, less a random fifth.
-const ACCESS_LIFE: Duration = Duration::from_secs(8 * 60);
+const ACCESS_LIFE: Duration = Duration::from_mins(8);
 
 /// A device without credentials, from which phones send the requests that need none.
 pub(super) const BLANK: Device = Device::Browser(0);

@@ -25,11 +25,11 @@ pub(crate) type Process = test_servers::nodes::Process<Request, Response>;
 /// The number of nodes under load.
 pub(crate) const NODES: usize = 5;
 /// The time within which a cluster must be whole again after a fault.
-pub(crate) const RECOVERY: Duration = Duration::from_secs(180);
+pub(crate) const RECOVERY: Duration = Duration::from_mins(3);
 /// The pause between two looks at a condition.
 pub(crate) const LOOK: Duration = Duration::from_millis(20);
 /// The time that a node on a busy machine may take to sum up all its sessions.
-const SUMMING_UP: Duration = Duration::from_secs(60);
+const SUMMING_UP: Duration = Duration::from_mins(1);
 /// The log line of a node that hears something impossible from the others.
 const ALARM: &str = "ERROR store_cluster::node::driver:";
 const PORT: u16 = 7001;

@@ -41,7 +41,7 @@ struct Run {
 impl Run {
     /// A short run has every fault once, and each is short.
     fn is_short(&self) -> bool {
-        self.plan.length < Duration::from_secs(10 * 60)
+        self.plan.length < Duration::from_mins(10)
     }
 
     /// The longest time that a fault lasts.

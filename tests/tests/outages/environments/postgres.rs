@@ -203,7 +203,7 @@ impl session_conformance::Surroundings for Environment {
 
     async fn quiet_minute(&mut self) {
         tokio::time::pause();
-        tokio::time::advance(Duration::from_secs(60)).await;
+        tokio::time::advance(Duration::from_mins(1)).await;
         tokio::time::resume();
     }
 

@@ -133,7 +133,7 @@ impl session_conformance::Surroundings for Environment {
     }
 
     async fn quiet_minute(&mut self) {
-        skip(Duration::from_secs(60)).await;
+        skip(Duration::from_mins(1)).await;
     }
 
     async fn begin(&mut self, event: Event) -> bool {

@@ -19,12 +19,12 @@ pub const OVERLAP: Duration = Duration::from_secs(30);
 /// The time for which ended sessions, and secrets that are no longer accepted, are told apart from
 /// unknown ones.
 #[doc(alias = "tombstone")]
-pub const REMEMBERED: Duration = Duration::from_secs(60);
+pub const REMEMBERED: Duration = Duration::from_mins(1);
 
 /// The time within which a new secret should be presented. Until then no automatic renewal issues
 /// another one; after it, a signed-in session whose only secret was never presented is evicted
 /// first.
-pub const UNPRESENTED_GRACE: Duration = Duration::from_secs(60);
+pub const UNPRESENTED_GRACE: Duration = Duration::from_mins(1);
 
 /// One secret of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,7 @@ const TOMBSTONE: u8 = 2;
 const FENCE: u8 = 3;
 /// The time for which a fence is kept beyond the life of a ticket. If the clock is set back by less
 /// than this, no revoked ticket becomes valid again.
-const MARGIN: Duration = Duration::from_secs(60 * 60);
+const MARGIN: Duration = Duration::from_hours(1);
 
 impl Row {
     /// Returns whether the row records an end: it is a tombstone, or the fence of a revoke. Such a

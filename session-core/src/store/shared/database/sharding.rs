@@ -19,7 +19,7 @@ const SUBJECT: &str = "session:sharding";
 /// Gives the row the same id on every server, and one that no user's fence has. It is no secret.
 const PLACEMENT: Sharding = Sharding::keyed(b"the row that holds a fingerprint");
 /// Not `Timestamp::MAX`, because a store may convert the expiry to a date or to a 32-bit TTL.
-const LIFETIME: Duration = Duration::from_secs(50 * 365 * 24 * 60 * 60);
+const LIFETIME: Duration = Duration::from_hours(50 * 365 * 24);
 
 /// The policy for a table that has no fingerprint yet.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -42,7 +42,7 @@ impl Load {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         }));
-        let created = tokio::time::timeout(Duration::from_secs(60), creating).await;
+        let created = tokio::time::timeout(Duration::from_mins(1), creating).await;
         self.turn_on();
         created
             .map(drop)
