@@ -6,10 +6,12 @@ mod printed;
 use std::cell::RefCell;
 use std::io;
 
+use axum::routing::post;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use session_tower::SessionLayer;
 use session_tower::testing::{Reply, TestApp, TestClient};
+use session_tower::{Error, Session, SessionLayer, SignIn};
+use tokio::task::yield_now;
 
 use self::orders::{Items, Orders};
 use crate::failures::{Failures, at_each_step};
@@ -18,6 +20,7 @@ const BANK: &str = "https://bank.test/";
 
 thread_local! {
     static ORDERS: RefCell<Orders> = RefCell::default();
+    static USERS_CART: RefCell<Items> = RefCell::default();
     static FAILURES: RefCell<Failures> = RefCell::default();
 }
 
@@ -31,7 +34,8 @@ async fn save_order(key: &str, items: &Items) -> io::Result<Items> {
 }
 
 async fn payment_page(key: &str) -> io::Result<String> {
-    step(|_| format!("{BANK}{key}")).await
+    step(|orders| orders.create_page(key)).await?;
+    Ok(format!("{BANK}{key}"))
 }
 
 async fn close_order(key: &str) -> io::Result<()> {
@@ -42,6 +46,16 @@ async fn paid_items(key: &str) -> io::Result<Option<Items>> {
     step(|orders| orders.paid_items(key)).await
 }
 
+async fn add_to_users_cart(items: Items) -> io::Result<()> {
+    step(|_| USERS_CART.with_borrow_mut(|cart| cart.extend(items))).await
+}
+
+async fn sign_in(session: Session) -> Result<(), Error> {
+    printed::merge_cart(&session, add_to_users_cart).await?;
+    let ticket = session.sessions().begin_sign_in(1).await?;
+    Ok(session.sign_in(SignIn::new(ticket)).await?)
+}
+
 /// The only customer of a new shop.
 struct Buyer(TestClient);
 
@@ -49,9 +63,12 @@ impl Buyer {
     /// Begins with the items 1 and 2 in the cart.
     async fn start(failures: &Failures) -> Self {
         ORDERS.take();
+        USERS_CART.take();
         FAILURES.set(failures.clone());
         let shop = TestApp::new(failures.store(), |sessions| {
-            printed::routes().layer(SessionLayer::for_site(sessions, &crate::site()))
+            printed::routes()
+                .route("/sign-in", post(sign_in))
+                .layer(SessionLayer::for_site(sessions, &crate::site()))
         });
 
         let buyer = Self(shop.client());
@@ -81,6 +98,13 @@ impl Buyer {
         key.unwrap_or_else(|| panic!("{reply:?}")).to_owned()
     }
 
+    /// Signs in, again after the failure, and returns the cart in the shop's database.
+    async fn sign_in(&self, failures: &Failures) -> Items {
+        failures.during(self.0.post("/sign-in", &())).await;
+        assert_eq!(self.0.post("/sign-in", &()).await.status(), 200);
+        USERS_CART.take()
+    }
+
     async fn assert_sees(&self, text: &str) {
         let page = self.0.visit("/check-out").await;
         assert!(page.text().contains(text), "{}", page.text());
@@ -107,6 +131,10 @@ fn assert_orders(count: usize, payments: &[&[u32]]) {
 fn the_page_shows_the_code_that_is_tested() {
     let page = include_str!("../../../docs/reference/api.md");
     crate::assert_printed(page, "fn check_out", include_str!("printed.rs"));
+    assert!(page.contains("if it is open, get its `payment_page`, expire that,"));
+
+    let merge = "first call `close_order`, and read the cart through `current_cart`.";
+    assert!(include_str!("../../../docs/guide/session-data.md").contains(merge));
 }
 
 #[tokio::test(start_paused = true)]
@@ -158,6 +186,23 @@ async fn a_slow_page_does_not_remove_a_paid_item_that_was_added_again() {
     }
     buyer.add(1).await;
     assert!(page.await.text().contains("Pay for {1}"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_request_gets_no_live_payment_page_for_an_order_that_was_replaced() {
+    let buyer = Buyer::start(&Failures::default()).await;
+
+    // It has saved the order, and has not reached the provider yet.
+    let mut slow = Box::pin(buyer.go_to_bank("{1, 2}"));
+    while ORDERS.with_borrow(Orders::count) == 0 {
+        assert!((&mut slow).now_or_never().is_none());
+        yield_now().await;
+    }
+
+    buyer.add(3).await;
+    assert!(pay(&buyer.go_to_bank("{1, 2, 3}").await));
+    assert!(!pay(&slow.await));
+    assert_orders(2, &[&[1, 2, 3]]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -241,6 +286,47 @@ async fn a_buyer_who_paid_and_never_returned_can_buy_an_item_again() {
         buyer.add(1).await;
         assert!(pay(&buyer.go_to_bank("{1}").await));
         assert_orders(2, &[&[1, 2], &[1]]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sign_in_merges_a_cart_that_has_no_order() {
+    at_each_step(async |failures| {
+        let buyer = Buyer::start(&failures).await;
+        assert_eq!(buyer.sign_in(&failures).await, [1, 2].into());
+        assert_orders(0, &[]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sign_in_merges_no_paid_item_even_if_the_webhook_is_late() {
+    for is_late in [false, true] {
+        at_each_step(async |failures| {
+            let buyer = Buyer::start(&failures).await;
+            let key = buyer.go_to_bank("{1, 2}").await;
+            buyer.add(3).await;
+            if is_late {
+                assert!(ORDERS.with_borrow_mut(|orders| orders.pay(&key)));
+            } else {
+                assert!(pay(&key));
+            }
+
+            assert_eq!(buyer.sign_in(&failures).await, [3].into());
+        })
+        .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sign_in_expires_the_payment_page_of_the_items_that_it_merges() {
+    at_each_step(async |failures| {
+        let buyer = Buyer::start(&failures).await;
+        let key = buyer.go_to_bank("{1, 2}").await;
+
+        assert_eq!(buyer.sign_in(&failures).await, [1, 2].into());
+        assert!(!pay(&key));
     })
     .await;
 }

@@ -7,15 +7,23 @@ pub(super) type Items = BTreeSet<u32>;
 #[derive(Default)]
 pub(super) struct Orders {
     by_key: BTreeMap<String, Order>,
+    /// The provider's payment pages, by idempotency key. It does not see the shop's table.
+    pages: BTreeMap<String, Page>,
     /// What the provider has charged for, in that order.
     pub(super) payments: Vec<Items>,
 }
 
 struct Order {
     items: Items,
-    /// The provider knows this before the shop does.
-    is_paid: bool,
-    is_closed: bool,
+    /// `None` until the order is closed.
+    paid_items: Option<Items>,
+}
+
+#[derive(PartialEq)]
+enum Page {
+    Open,
+    Paid,
+    Expired,
 }
 
 impl Orders {
@@ -26,31 +34,48 @@ impl Orders {
     pub(super) fn save(&mut self, key: &str, items: &Items) -> Items {
         let order = self.by_key.entry(key.to_owned()).or_insert(Order {
             items: items.clone(),
-            is_paid: false,
-            is_closed: false,
+            paid_items: None,
         });
         order.items.clone()
     }
 
+    /// Does nothing if the key already has a page, even an expired one.
+    pub(super) fn create_page(&mut self, key: &str) {
+        self.pages.entry(key.to_owned()).or_insert(Page::Open);
+    }
+
     /// The buyer pays on the provider's page. Returns `false` if that has expired, or was used.
     pub(super) fn pay(&mut self, key: &str) -> bool {
-        let order = self.by_key.get_mut(key).unwrap();
-        if order.is_paid || order.is_closed {
+        let page = self.pages.get_mut(key).unwrap();
+        if *page != Page::Open {
             return false;
         }
 
-        order.is_paid = true;
-        self.payments.push(order.items.clone());
+        *page = Page::Paid;
+        self.payments.push(self.by_key[key].items.clone());
         true
     }
 
+    /// Does what the manual asks of `close_order`.
     pub(super) fn close(&mut self, key: &str) {
-        self.by_key.get_mut(key).unwrap().is_closed = true;
+        let order = self.by_key.get(key);
+        if order.is_none_or(|order| order.paid_items.is_some()) {
+            return;
+        }
+
+        self.create_page(key);
+        if let Some(page @ Page::Open) = self.pages.get_mut(key) {
+            *page = Page::Expired;
+        }
+
+        let order = self.by_key.get_mut(key).unwrap();
+        order.paid_items = match self.pages.get(key) {
+            Some(Page::Paid) => Some(order.items.clone()),
+            _ => Some(Items::new()),
+        };
     }
 
     pub(super) fn paid_items(&self, key: &str) -> Option<Items> {
-        let order = self.by_key.get(key).filter(|order| order.is_closed)?;
-        let paid = order.is_paid.then(|| order.items.clone());
-        Some(paid.unwrap_or_default())
+        self.by_key.get(key)?.paid_items.clone()
     }
 }

@@ -102,6 +102,22 @@ pub(super) fn routes() -> Router {
         .route("/orders", get(orders))
 }
 
+/// "Merge a guest's cart" of `docs/guide/session-data.md`, for this checkout.
+#[allow(dead_code, reason = "nobody signs in during the browser's tests")]
+pub(super) async fn merge_cart<F>(session: &Session, add: fn(Items) -> F) -> Result<(), Error>
+where
+    F: Future<Output = std::io::Result<()>>,
+{
+    if session.subject().await?.is_none()
+        && let Some(cart) = session.get(CART).await?
+    {
+        close_order(&cart.key).await?;
+        add(current_cart(session).await?.items).await?;
+        session.remove(CART).await?;
+    }
+    Ok(())
+}
+
 async fn page_with_flash_messages(session: &Session, body: String) -> Result<Html<String>, Error> {
     let messages = session.flash_messages().await?;
     let texts: String = messages.into_iter().map(|message| message.text).collect();

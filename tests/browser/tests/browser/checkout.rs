@@ -190,6 +190,10 @@ impl Backend {
             let _released = self.hold.read().await;
             Ok(Json(orders().save(&key, &items)))
         };
+        let page = async move |Path(key): Path<String>| {
+            orders().create_page(&key);
+            Json(())
+        };
         let close = async move |Path(key): Path<String>| {
             orders().close(&key);
             Json(())
@@ -206,6 +210,7 @@ impl Backend {
 
         Router::new()
             .route("/save/{key}", post(save))
+            .route("/page/{key}", post(page))
             .route("/close/{key}", post(close))
             .route("/paid/{key}", post(paid))
             .route("/bank/{key}", get(bank).post(pay))
@@ -241,8 +246,9 @@ async fn save_order(key: &str, items: &Items) -> io::Result<Items> {
     call("save", key, items).await
 }
 
-fn payment_page(key: &str) -> impl Future<Output = io::Result<String>> {
-    std::future::ready(Ok(backend_url("bank", key)))
+async fn payment_page(key: &str) -> io::Result<String> {
+    call::<()>("page", key, &Items::new()).await?;
+    Ok(backend_url("bank", key))
 }
 
 async fn close_order(key: &str) -> io::Result<()> {
