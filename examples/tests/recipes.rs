@@ -9,12 +9,16 @@ use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures_util::future::join_all;
+use session_tower::bridge::Bridge;
+use session_tower::cookies::{CookieLifetime, CookieOptions};
 use session_tower::testing::{TestApp, TestClient};
 use session_tower::tokens::{Grant, Secret, Tokens};
 use session_tower::{
-    BoxError, Error, HeaderCarrier, Keep, Key, Session, SessionId, SessionLayer, SignedIn, Subject,
-    Users,
+    BoxError, Error, HeaderCarrier, Keep, Key, Session, SessionId, SessionLayer, Sessions,
+    SignedIn, Subject, Users,
 };
+use store_memory::MemoryStore;
+use tower_sessions_core::Expiry;
 
 use crate::failures::{Failures, at_each_step};
 
@@ -116,6 +120,19 @@ async fn seconds_left(session: SignedIn) -> Result<Json<u64>, Error> {
     Ok(Json(left.as_secs()))
 }
 
+async fn stored_about(sessions: &Sessions, user_id: i64) -> Result<String, BoxError> {
+    let exported = session_admin::export_user(sessions, user_id).await?;
+    let mut exported = serde_json::to_value(exported)?;
+
+    // List what the user may see, so that a new secret stays out.
+    for session in exported.as_array_mut().into_iter().flatten() {
+        if let Some(entries) = session["contents"].as_object_mut() {
+            entries.retain(|name, _| ["cart", "language"].contains(&name.as_str()));
+        }
+    }
+    Ok(exported.to_string())
+}
+
 fn start(failures: &Failures) -> (TestApp, Db) {
     let db = Db {
         failures: failures.clone(),
@@ -163,6 +180,11 @@ fn the_pages_give_the_recipes_that_are_tested() {
     let merge = "If it is `None`, `get` the cart, add the items that the user's cart in your \
                  database lacks, and then `remove` it.";
     assert!(include_str!("../../docs/guide/session-data.md").contains(merge));
+
+    let export = include_str!("../../session-admin/src/export.rs");
+    let docs = export.replace("/// ", "").replace("///", "");
+    let example = docs.replace("```\nuse ", "```rust\nuse ");
+    crate::assert_printed(&example, "fn stored_about", include_str!("recipes.rs"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -288,4 +310,49 @@ async fn the_countdown_learns_of_a_sign_out_in_another_tab() {
 
     browser.post("/sign-out", &()).await;
     assert_eq!(browser.get("/seconds-left").await.status(), 401);
+}
+
+#[tokio::test]
+async fn the_export_for_a_user_has_their_cart_but_not_a_providers_token() {
+    const GRANTED: Key<String> = Key::new("granted");
+    let (app, _) = start(&Failures::default());
+    let browser = app.signed_in(1).await.with(CART, &[7].into()).await;
+    browser.with(GRANTED, &"a refresh token".to_owned()).await;
+
+    let whole = session_admin::export_user(app.sessions(), 1).await.unwrap();
+    let whole = serde_json::to_string(&whole).unwrap();
+    assert!(whole.contains("a refresh token"), "{whole}");
+
+    let picked = stored_about(app.sessions(), 1).await.unwrap();
+    assert!(picked.contains(r#""contents":{"cart":[7]}"#), "{picked}");
+    assert!(!picked.contains("a refresh token"), "{picked}");
+}
+
+/// "Consent" of `docs/reference/configuration-reference.md`.
+#[tokio::test]
+async fn behind_a_bridge_a_persistent_expiry_counts_as_remember_me() {
+    let sign_in = async |session: tower_sessions_core::Session| {
+        session.insert("user", "alice").await.unwrap();
+    };
+    let week = actix_web::cookie::time::Duration::weeks(1);
+
+    for (expiry, is_persistent) in [
+        (Expiry::OnInactivity(week), true),
+        (Expiry::OnSessionEnd, false),
+    ] {
+        let lifetime = CookieLifetime::BrowserSessionUnlessRemembered;
+        let cookie = CookieOptions::new().with_lifetime(lifetime).build();
+        let app = TestApp::new(MemoryStore::new(), |sessions| {
+            let layer = SessionLayer::for_site(sessions, &crate::site());
+            let bridge = Bridge::new(layer.with_cookie(cookie.unwrap()))
+                .with_expiry(expiry)
+                .user_at("user", "");
+            Router::new().route("/sign-in", post(sign_in)).layer(bridge)
+        });
+
+        let reply = app.client().post("/sign-in", &()).await;
+        assert_eq!(app.sessions().ids_of("alice").await.unwrap().len(), 1);
+        let cookie = reply.headers()["set-cookie"].to_str().unwrap();
+        assert_eq!(cookie.contains("Max-Age"), is_persistent, "{cookie}");
+    }
 }

@@ -8,14 +8,26 @@ use session_core::{ErrorKind, SessionError, Sessions, StoreError};
 use crate::reply::SessionView;
 
 /// Returns what `sessions export --user` prints: each live session and web view of a user, with its
-/// times, labels and entries. Secrets, such as the CSRF token, are left out.
+/// times, labels and entries.
+///
+/// Only the library's own secrets, such as the CSRF token, are left out. **All your entries are
+/// included,** even a provider's access token or a code that the user has yet to enter. So pick
+/// the entries before you hand them over:
 ///
 /// ```
 /// use session_core::{BoxError, Sessions};
 ///
 /// async fn stored_about(sessions: &Sessions, user_id: i64) -> Result<String, BoxError> {
 ///     let exported = session_admin::export_user(sessions, user_id).await?;
-///     Ok(serde_json::to_string(&exported)?)
+///     let mut exported = serde_json::to_value(exported)?;
+///
+///     // List what the user may see, so that a new secret stays out.
+///     for session in exported.as_array_mut().into_iter().flatten() {
+///         if let Some(entries) = session["contents"].as_object_mut() {
+///             entries.retain(|name, _| ["cart", "language"].contains(&name.as_str()));
+///         }
+///     }
+///     Ok(exported.to_string())
 /// }
 /// ```
 ///

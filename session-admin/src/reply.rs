@@ -31,7 +31,7 @@ pub(crate) enum Reply {
     Failed(Failure),
 }
 
-/// A session, without its secrets. In JSON, it is one line of `sessions export`.
+/// A session, without the library's secrets. In JSON, it is one line of `sessions export`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SessionView {
     pub(crate) id: SessionId,
