@@ -7,7 +7,7 @@ use axum::extract::State;
 use session_tower::{BoxError, SignInQuery, Site};
 
 use super::db::Db;
-use super::mail::{Mail, Mailer};
+use super::mail::{self, Mail, Mailer};
 use super::passwords::Policy;
 
 pub const NOT_YOU: &str = "If you did not request this, ignore this email.";
@@ -70,7 +70,7 @@ impl App {
 
 /// Runs work whose duration or failure would reveal whether an address has an account.
 pub fn in_background(work: impl Future<Output = Result<(), BoxError>> + Send + 'static) {
-    tokio::spawn(async move {
+    mail::spawn(async move {
         if let Err(error) = work.await {
             tracing::error!(?error, "a mail was not sent");
         }

@@ -1,6 +1,6 @@
 //! Email addresses, and the delivery of mail with `lettre`.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use lettre::message::{Mailbox, SinglePart};
@@ -8,7 +8,7 @@ use lettre::transport::smtp::{self, extension::ClientId};
 use lettre::{AsyncSendmailTransport, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
 use serde::{Deserialize, Deserializer};
 use session_tower::{BoxError, Site};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use url::{Host, Url};
 
@@ -17,6 +17,10 @@ const RETRY_AFTER_SECONDS: [u64; 3] = [1, 5, 25];
 /// Microsoft 365 allows no more.
 const MAX_CONNECTIONS: usize = 3;
 const MAX_QUEUED: usize = 1000;
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Each task that writes or sends a mail holds a receiver.
+static PENDING: LazyLock<watch::Sender<()>> = LazyLock::new(watch::Sender::default);
 
 /// A form with only an address.
 #[derive(Deserialize)]
@@ -121,6 +125,23 @@ pub fn default_sender(site: &Site) -> Result<Mailbox, BoxError> {
     Ok(Mailbox::new(Some(domain.to_owned()), address))
 }
 
+/// Starts a task for which [`flush`] waits.
+pub fn spawn(task: impl Future<Output = ()> + Send + 'static) {
+    let pending = PENDING.subscribe();
+    tokio::spawn(async move {
+        task.await;
+        drop(pending);
+    });
+}
+
+/// Gives unsent mail ten seconds. Call it last in `main`, whose return cancels all tasks.
+pub async fn flush() {
+    if timeout(FLUSH_TIMEOUT, PENDING.closed()).await.is_err() {
+        let count = PENDING.receiver_count();
+        tracing::error!(count, "mail was not sent before the shutdown");
+    }
+}
+
 fn queued<T>(transport: T, via: &str, from: Mailbox) -> Mailer
 where
     T: AsyncTransport<Error: Into<BoxError>> + Send + Sync + 'static,
@@ -135,7 +156,7 @@ where
 
     Box::new(move |mail| {
         let outbox = Arc::clone(&outbox);
-        tokio::spawn(async move {
+        spawn(async move {
             if let Err(error) = outbox.send(&mail).await {
                 // A spam filter may quote the link, or a part of it, so hide its token.
                 let long = mail.text.split(['/', '?', '\n']).filter(|s| s.len() > 40);

@@ -1,5 +1,5 @@
 //! SIGTERM lets the requests in progress finish, and ends the program despite open sockets and
-//! event streams. Each test starts itself again, as the server.
+//! event streams. Each framework's test starts itself again, as the server.
 
 #![cfg(unix)]
 
@@ -20,10 +20,13 @@ use axum::routing::{get, post};
 use futures_util::{Stream, StreamExt as _, stream};
 use session_tower::{SessionHandle, SessionLayer, Sessions};
 use store_memory::MemoryStore;
-use test_servers::Application;
+use tempfile::TempDir;
+use test_servers::{Application, eventually, free_port};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::timeout;
 
 use crate::accounts_tests::accounts::shutdown;
+use crate::accounts_tests::delivery::receive;
 
 const IS_SERVER: &str = "DEPLOYS_TEST_IS_SERVER";
 const CHECKOUTS: usize = 6;
@@ -80,6 +83,67 @@ fn actix_web_finishes_its_checkouts_and_exits() {
     });
 }
 
+#[tokio::test]
+async fn accounts_sends_its_mail_before_it_exits() {
+    let folder = TempDir::new().unwrap();
+    let (mut server, mail_server) = stop_accounts_with_unsent_mail(&folder).await;
+
+    let mail = timeout(Duration::from_mins(1), receive(&mail_server, "250 ok\r\n"));
+    assert!(mail.await.unwrap().contains("RCPT TO:<kim@example.com>"));
+    assert!(server.wait());
+}
+
+#[tokio::test]
+async fn accounts_exits_although_its_mail_server_hangs() {
+    let folder = TempDir::new().unwrap();
+    let (mut server, _never_answers) = stop_accounts_with_unsent_mail(&folder).await;
+
+    text_after(&mut server, "mail was not sent before the shutdown");
+    assert!(server.wait());
+}
+
+/// Asks for a reset, and sends SIGTERM. Also returns the mail server, which has not answered yet.
+async fn stop_accounts_with_unsent_mail(
+    folder: &TempDir,
+) -> (Application, tokio::net::TcpListener) {
+    let mail_server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let smtp_url = format!("smtp://{}", mail_server.local_addr().unwrap());
+    let address = format!("127.0.0.1:{}", free_port());
+    let mut server = Application::start(
+        Command::new(env!("CARGO_BIN_EXE_accounts"))
+            .current_dir(folder)
+            .env_remove("ACCOUNTS_DATABASE_URL")
+            .env_remove("ACCOUNTS_SESSIONS_URL")
+            .env("SITE_URL", "https://app.test")
+            .env("SMTP_URL", smtp_url)
+            .env("LISTEN", &address),
+    );
+    text_after(&mut server, "https://app.test");
+
+    let form = "email=kim@example.com";
+    let headers = format!(
+        "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n",
+        form.len()
+    );
+    let mut request = send(&address, "POST /forgot", &headers);
+    request.write_all(form.as_bytes()).unwrap();
+    assert_status(&request, "303");
+
+    terminate(&server);
+    let has_stopped = async || TcpStream::connect(&address).is_err();
+    eventually("the server stops listening", has_stopped).await;
+    (server, mail_server)
+}
+
+/// actix-web takes 30 seconds with an open stream, and `accounts` 20 for requests and 10 for mail.
+#[test]
+fn the_guide_lets_a_shutdown_finish_before_the_kill() {
+    let page = include_str!("../../docs/guide/go-live.md");
+    let (_, advice) = page.split_once("Let a deploy wait ").unwrap();
+    let (seconds, _) = advice.split_once(" seconds").unwrap();
+    assert!(seconds.parse::<u32>().unwrap() > 30);
+}
+
 fn listen() -> TcpListener {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
@@ -130,6 +194,14 @@ fn deploy() {
         checkout
     });
 
+    terminate(&server);
+    for checkout in &checkouts {
+        assert_status(checkout, "200");
+    }
+    assert!(server.wait());
+}
+
+fn terminate(server: &Application) {
     let kill = format!("kill -TERM {}", server.child.id());
     assert!(
         Command::new("sh")
@@ -138,10 +210,6 @@ fn deploy() {
             .unwrap()
             .success()
     );
-    for checkout in &checkouts {
-        assert_status(checkout, "200");
-    }
-    assert!(server.wait());
 }
 
 /// Waits until the server prints `marker`, and returns the rest of that line.

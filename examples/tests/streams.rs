@@ -1,7 +1,9 @@
 //! The chat and the event stream, which outlive their requests.
 
+use std::future::pending;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::{SinkExt as _, StreamExt as _};
 use session_tower::testing::{TestApp, TestClient};
 use session_tower::{ManualClock, Sessions};
@@ -142,7 +144,9 @@ async fn chat_keeps_a_user_signed_in_who_writes_but_not_one_who_only_reconnects(
 #[tokio::test(start_paused = true)]
 async fn stream_outlasts_an_outage_and_ends_with_the_session() {
     let store = Intercept::new(MemoryStore::new(), Script::default());
-    let app = TestApp::new(store.clone(), |sessions| stream::app(sessions, &site()));
+    let app = TestApp::new(store.clone(), |sessions| {
+        stream::app(sessions, &site(), pending())
+    });
     let browser = app.client();
     browser.post("/enter", &()).await;
 
@@ -158,4 +162,21 @@ async fn stream_outlasts_an_outage_and_ends_with_the_session() {
     let page = page.unwrap();
     assert!(page.text().contains("open for 80 s"));
     assert!(!page.text().contains("open for 92 s"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stream_ends_for_everybody_when_the_shutdown_begins() {
+    let shutdown = sleep(Duration::from_millis(2500));
+    let app = TestApp::new(MemoryStore::new(), |sessions| {
+        stream::app(sessions, &site(), shutdown)
+    });
+    let watch = async || {
+        let browser = app.signed_in(1).await;
+        timeout(MINUTE, browser.get("/dashboard")).await.unwrap()
+    };
+
+    for page in join_all([watch(), watch()]).await {
+        assert!(page.text().contains("open for 2 s"));
+        assert!(!page.text().contains("open for 3 s"));
+    }
 }

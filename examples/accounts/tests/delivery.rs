@@ -33,7 +33,7 @@ async fn server() -> (TcpListener, Mailer) {
 }
 
 /// Receives one mail, gives this verdict on it, and returns all that the client has sent.
-async fn receive(listener: &TcpListener, verdict: &str) -> String {
+pub async fn receive(listener: &TcpListener, verdict: &str) -> String {
     let (mut stream, _) = listener.accept().await.unwrap();
     let (reader, mut writer) = stream.split();
     let mut reader = BufReader::new(reader);

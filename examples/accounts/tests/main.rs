@@ -7,7 +7,7 @@ pub mod accounts;
 
 mod addresses;
 mod database;
-mod delivery;
+pub mod delivery;
 mod fixture;
 mod limits;
 mod membership;
