@@ -348,7 +348,7 @@ impl<'a> History<'a> {
         // A browser gets the cookie of each such revocation as a spare, while it has room for one.
         let failed = self
             .exchanges()
-            .filter(|it| it.revokes_credentials() && it.has_failed());
+            .filter(|form| form.revokes_credentials() && form.has_failed());
         let has_no_spare = self.device.has_tokens() || failed.count() > SPARES;
 
         let is_case = |it: &Exchange| {
