@@ -35,8 +35,8 @@ impl Metadata for RegisteredKey {
     const ENTRY: &str = "session:key";
 }
 
-/// The announcement, among the [keys](KEYS), that a server has placed hidden users in shards without
-/// the store's sharding key.
+/// The announcement, among the [keys](KEYS), that a server has placed hidden users in shards
+/// without the store's sharding key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnkeyedAliases;
 
