@@ -128,21 +128,18 @@ impl SessionHandle {
         let is_due = self.state(|state| {
             let is_old = state.users.age().is_none_or(|age| age >= interval);
             // A user who was only loaded ahead has yet to be judged.
-            let is_due = is_old || state.needs_user_check();
-            if is_due {
+            let is_unjudged = state.needs_user_check();
+            if is_unjudged {
+                // That load may have refused them by a tenant, which the next one lacks.
+                state.users.keep_only_missing();
+            } else if is_old {
                 state.users.clear();
             }
-            is_due
+            is_old || is_unjudged
         });
 
         if is_due {
-            // The first check decides who gets in.
-            let task = if self.state(|state| state.needs_user_check()) {
-                LoadIn::CallersTask
-            } else {
-                LoadIn::OwnTask
-            };
-            return self.check_users(live, task).await;
+            return self.check_users(live, LoadIn::OwnTask).await;
         }
 
         // An earlier check may have found that the impersonated user is gone.

@@ -79,6 +79,11 @@ impl LoadedUsers {
         self.by_id.clear();
     }
 
+    /// Forgets all but the users whom the hook has not found.
+    pub(super) fn keep_only_missing(&mut self) {
+        self.by_id.retain(|_, loaded| matches!(**loaded, Ok(None)));
+    }
+
     pub(super) fn forget_failures(&mut self) {
         self.by_id.retain(|_, loaded| loaded.is_ok());
     }
