@@ -89,6 +89,7 @@ macro_rules! pages {
             "limits-of-take": "docs/reference/api.md#the-limits-of-take",
             "loading-users": "docs/reference/api.md#when-users-are-loaded",
             "lost-nodes": "docs/operations/running-a-cluster.md#lost-nodes",
+            "metrics-versions": "docs/reference/dependencies.md#two-versions-of-metrics",
             "move-to-another-store": "docs/migration/move-to-another-store.md",
             "openid-providers": "examples/openid/README.md#providers",
             "passkeys": "docs/topics/passkeys.md",
