@@ -9,7 +9,7 @@ pub(super) struct Orders {
     by_key: BTreeMap<String, Order>,
     /// The provider's payment pages, by idempotency key. It does not see the shop's table.
     pages: BTreeMap<String, Page>,
-    /// What the provider has charged for, in that order.
+    /// The items of each payment that the provider has charged, oldest first.
     pub(super) payments: Vec<Items>,
 }
 

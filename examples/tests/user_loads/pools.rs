@@ -59,7 +59,7 @@ async fn handlers_that_fill_the_pool_with_transactions_are_served() {
 }
 
 /// Clicks four times during a stall, and returns the users for whom there is a booking.
-async fn book_impatiently(framework: Framework, path: &str) -> Vec<String> {
+async fn book_and_abort(framework: Framework, path: &str) -> Vec<String> {
     let pool = SqlitePoolOptions::new().max_connections(2);
     let pool = pool.connect("sqlite::memory:").await.unwrap();
     let table = sqlx::query("CREATE TABLE bookings (user TEXT)");
@@ -93,7 +93,7 @@ async fn book_impatiently(framework: Framework, path: &str) -> Vec<String> {
 async fn four_clicks_during_a_stall_book_once() {
     for framework in FRAMEWORKS {
         for path in ["/book", "/book-carelessly"] {
-            let clicks = book_impatiently(framework, path);
+            let clicks = book_and_abort(framework, path);
             let bookings = LocalSet::new().run_until(clicks).await;
             assert_eq!(bookings, ["acme/alice"], "{framework:?} {path}");
         }

@@ -1,6 +1,6 @@
 //! The entry by which a session names the one that a sign-in has made of it.
 //!
-//! Until the new cookie reaches the browser, its other requests still come with the old one. A
+//! The browser's other requests still come with the old cookie until the new one reaches it. A
 //! write of theirs would stay behind, and a sign-out would miss the new session.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who is signed in: loading a request's users, and checking its session against them.
+//! The signed-in user: loading a request's users, and checking its session against them.
 //!
 //! `ahead` loads them before the handler, through the `hook`. At the session's first use,
 //! `authenticate` compares their `stamp`, and in a socket `revalidate` repeats that. Features ask

@@ -1,4 +1,4 @@
-//! Whose data a request may show or change, outside the session too.
+//! The check that a request shows or changes only the right user's data, outside the session too.
 
 use super::excuses::History;
 use super::handlers::{Page, Served};

@@ -277,7 +277,7 @@ impl Model<'_> {
         Ok(())
     }
 
-    /// Whether a sign-in has copied a credential's session at most a second before this request.
+    /// Returns `true` if a sign-in copied the session at most a second before this request.
     pub(crate) fn is_just_replaced(&self, c: CredentialNo) -> bool {
         let arrived = self.held_since.unwrap_or(self.now.earliest);
         self.sessions.iter().any(|session| {
@@ -286,7 +286,7 @@ impl Model<'_> {
         })
     }
 
-    /// Whether a session may be an hour old, and have been used only in its first minute.
+    /// Returns `true` if a session may be an hour old, and was used only in its first minute.
     fn may_be_abandoned(&self, s: SessionNo) -> bool {
         let session = &self.sessions[s];
         session.last_used.earliest < session.began.latest + MINUTE
