@@ -11,7 +11,7 @@ use crate::group::{Filter, Group};
 use crate::growth::{self, GROWTH, GrowthRow};
 use crate::http::overload::{self, OVERLOAD};
 use crate::http::waiters::{self, WAITERS};
-use crate::http::{self, HTTP, HttpLength, Site, SiteRow};
+use crate::http::{self, HTTP, HttpLength, HttpOptions, Site, SiteRow};
 use crate::stores::{self, Length, Row};
 use crate::table;
 use crate::tokens::{TokenRow, TokenSubject, measure_tokens};
@@ -54,12 +54,8 @@ struct Options {
     /// The number of sessions in each store, for store calls, bytes and growth
     #[arg(long)]
     sessions: Option<NonZeroUsize>,
-    /// The number of workers of each site on actix-web
-    #[arg(long, default_value = "2")]
-    workers: NonZeroUsize,
-    /// The size of each session's data, for http/network, http/sign-in and http/distance
-    #[arg(long, default_value_t = 200)]
-    bytes: usize,
+    #[command(flatten)]
+    http: HttpOptions,
     /// The folder for the tables (Markdown), the charts (SVG) and the results (JSON)
     #[arg(long)]
     results: Option<PathBuf>,
@@ -170,8 +166,7 @@ impl Bench {
             &self.sites,
             &filter,
             http_length,
-            options.workers.get(),
-            options.bytes,
+            &options.http,
             options.seed,
         )
         .await;

@@ -1,15 +1,19 @@
 //! `cargo xtask bench`: our stores, their drivers, and other projects' stores, measured side by
 //! side.
 
+use std::env;
 use std::process::Command;
 use std::time::Duration;
 
 use crate::process;
-use crate::tools::{MARIADB, POSTGRES, REDIS, VALGRIND, VALKEY};
+use crate::tools::{MARIADB, NEWEST_REDIS, POSTGRES, REDIS, VALGRIND, VALKEY};
 use crate::workspace::Workspace;
 
 /// The timeout of a whole run, including the build with other projects' stores.
 pub(crate) const LIMIT: Duration = Duration::from_hours(1);
+
+/// The variable that names the Redis to measure.
+const REDIS_PROGRAM: &str = "SESSION_TEST_REDIS_SERVER";
 
 /// The options of `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
@@ -38,6 +42,12 @@ pub(crate) struct Options {
     /// The size of the sessions of http/network, http/sign-in and http/distance; 200 without it
     #[arg(long)]
     bytes: Option<u64>,
+    /// The number of connections of http/network; 32 without it
+    #[arg(long)]
+    connections: Option<u64>,
+    /// Gives Redis a replica, for http/network and http/distance
+    #[arg(long)]
+    replica: bool,
 }
 
 /// Runs it, prints the tables, and keeps them in `target/bench`.
@@ -57,6 +67,13 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         Ok(program) => _ = command.env("SESSION_BENCH_VALKEY", program),
         Err(why) => println!("{why}: it is left out"),
     }
+    if env::var_os(REDIS_PROGRAM).is_none() {
+        match NEWEST_REDIS.ensure(&workspace) {
+            Ok(program) => _ = command.env(REDIS_PROGRAM, program),
+            Err(why) => println!("{why}: this machine's Redis is measured instead"),
+        }
+    }
+
     command.args(&options.filter);
     if options.quick {
         command.arg("--quick");
@@ -64,11 +81,15 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     if options.processor_time {
         command.arg("--processor-time");
     }
+    if options.replica {
+        command.arg("--replica");
+    }
     for (flag, number) in [
         ("--seed", options.seed),
         ("--sessions", options.sessions),
         ("--workers", options.workers),
         ("--bytes", options.bytes),
+        ("--connections", options.connections),
     ] {
         if let Some(number) = number {
             command.arg(flag).arg(number.to_string());

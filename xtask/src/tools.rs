@@ -164,6 +164,13 @@ pub(crate) const VALKEY: Tool = Tool {
     sources: &[Source::Conda("valkey-server=9.1")],
 };
 
+/// The Redis of the benchmarks.
+pub(crate) const NEWEST_REDIS: Tool = Tool {
+    name: "Redis 8.8",
+    programs: &["redis-server"],
+    sources: &[Source::Conda("redis-server=8.8")],
+};
+
 /// Other servers for the Redis store, which Debian does not have.
 pub(crate) const OTHER_REDIS: [Tool; 3] = [
     VALKEY,
@@ -172,11 +179,7 @@ pub(crate) const OTHER_REDIS: [Tool; 3] = [
         programs: &["redis-server"],
         sources: &[Source::Conda("redis-server=6.2")],
     },
-    Tool {
-        name: "Redis 8.8",
-        programs: &["redis-server"],
-        sources: &[Source::Conda("redis-server=8.8")],
-    },
+    NEWEST_REDIS,
 ];
 
 /// Other servers for the MySQL store than Debian's MariaDB: the oldest and the newest that it

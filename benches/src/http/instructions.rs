@@ -63,10 +63,10 @@ pub(super) fn add_to(rows: &mut [SiteRow], setup: &SiteSetup) {
     }
 }
 
-/// Returns a line for each of the three requests: its route, and the instructions that the layer
+/// Returns a line for each request: its route, and the instructions that the layer
 /// adds as a multiple of the bare router's.
 pub(crate) fn ratios(sites: &[Site]) -> String {
-    let routes = [IGNORE, "/read", "/count"];
+    let routes = [IGNORE, "/read", "/count", "/user/read"];
     // The router without sessions comes first, then ours.
     let sites = || sites.iter().filter(|site| site.is_in_process).take(2);
     let cases = routes.iter().flat_map(|route| {

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::CONNECTIONS;
 use super::client::{Client, TIMEOUT};
 use crate::statistics::percentile;
 use crate::stopwatch::Stopwatch;
 
-/// The fewest requests of a turn, so that its start and its end do not dominate on a slow site.
-const MIN_REQUESTS: usize = 16 * CONNECTIONS;
+/// The fewest requests of a turn for each connection, so that its start and its end do not dominate
+/// on a slow site.
+const MIN_REQUESTS: usize = 16;
 
 /// The connections to a site, and the requests that they take in turn.
 pub(super) struct Load<C: Client> {
@@ -25,9 +25,13 @@ pub(super) struct Load<C: Client> {
 }
 
 impl<C: Client> Load<C> {
-    pub(super) async fn connect(address: SocketAddr, requests: Vec<C::Request>) -> Self {
+    pub(super) async fn connect(
+        address: SocketAddr,
+        connections: usize,
+        requests: Vec<C::Request>,
+    ) -> Self {
         Self {
-            clients: join_all((0..CONNECTIONS).map(|_| C::connect(address))).await,
+            clients: join_all((0..connections).map(|_| C::connect(address))).await,
             requests: RefCell::new(requests.into()),
             sent: Cell::new(0),
             latencies: RefCell::default(),
@@ -38,8 +42,9 @@ impl<C: Client> Load<C> {
     pub(super) async fn run(&mut self, time: Duration) -> f64 {
         let (watch, before) = (Stopwatch::start(), self.sent.get());
         let sent = || self.sent.get() - before;
+        let min_requests = MIN_REQUESTS * self.clients.len();
         let connections = self.clients.iter_mut().map(async |client| {
-            while watch.seconds() < time.as_secs_f64() || sent() < MIN_REQUESTS {
+            while watch.seconds() < time.as_secs_f64() || sent() < min_requests {
                 self.sent.set(self.sent.get() + 1);
                 let mut request = self.requests.borrow_mut().pop_front().unwrap();
                 let latency = Stopwatch::start();

@@ -26,11 +26,13 @@ pub(crate) mod waiters;
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use axum::Router;
 use futures_util::future::BoxFuture;
 use serde::Serialize;
+use test_servers::{RedisServer, eventually};
 
 pub use self::actix::actix_main;
 pub use self::app::ignore;
@@ -42,7 +44,7 @@ use self::distance::Routing;
 pub use self::network::try_out;
 pub(crate) use self::table::tables;
 pub use self::user::User;
-use crate::group::{Filter, Service};
+use crate::group::{Filter, Service, Serving};
 use crate::payload::Payload;
 use crate::subject::Role;
 
@@ -237,7 +239,7 @@ pub const TUNED: &str = ", tuned";
 const IGNORE: &str = "/ignore";
 /// The routes that use the session.
 const ROUTES: [&str; 4] = ["/read", "/count", "/user/read", "/user/count"];
-/// The number of connections, with one request at a time on each.
+/// The usual number of connections, with one request at a time on each.
 const CONNECTIONS: usize = 32;
 
 /// The route that creates the session for a route.
@@ -253,11 +255,30 @@ const fn cart_route(role: Role) -> &'static str {
     }
 }
 
+/// The settings of the command line for sites.
+#[derive(Debug, clap::Args)]
+pub(crate) struct HttpOptions {
+    /// The number of workers of each site on actix-web
+    #[arg(long, default_value = "2")]
+    workers: NonZeroUsize,
+    /// The size of each session's data, for http/network, http/sign-in and http/distance
+    #[arg(long, default_value_t = 200)]
+    bytes: usize,
+    /// The number of connections to each site, for http/network [default: 32]
+    #[arg(long)]
+    connections: Option<NonZeroUsize>,
+    /// Gives Redis a replica, for http/network and http/distance
+    #[arg(long)]
+    replica: bool,
+}
+
 /// The length of a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HttpLength {
     /// The number of sessions, which requests over the network use in turn.
     sessions: usize,
+    /// The number of connections that send these requests.
+    connections: usize,
     /// The number of rounds over the network, each with a turn for every site of a group.
     rounds: usize,
     turn: Duration,
@@ -272,6 +293,7 @@ pub(crate) struct HttpLength {
 impl HttpLength {
     pub(crate) const WHOLE: Self = Self {
         sessions: 1_000,
+        connections: CONNECTIONS,
         rounds: 40,
         turn: Duration::from_millis(40),
         rounds_in_process: 400,
@@ -293,8 +315,7 @@ pub(crate) async fn measure(
     sites: &[Site],
     filter: &Filter,
     length: HttpLength,
-    workers: usize,
-    bytes: usize,
+    options: &HttpOptions,
     seed: u64,
 ) -> (Vec<SiteRow>, String) {
     if !filter.chooses(&[HTTP]) {
@@ -305,13 +326,21 @@ pub(crate) async fn measure(
         Service::Postgres.start().await,
         Service::MySql.start().await,
     );
+    let _replica = match &redis {
+        Serving::Redis(master) if options.replica => Some(replica_of(master).await),
+        _ => None,
+    };
     let setup = SiteSetup {
         redis: redis.url(),
         postgres: postgres.url(),
         mysql: mysql.url(),
         is_distant: false,
-        payload: Payload::without_lists(bytes),
-        workers,
+        payload: Payload::without_lists(options.bytes),
+        workers: options.workers.get(),
+    };
+    let length = HttpLength {
+        connections: options.connections.map_or(CONNECTIONS, NonZeroUsize::get),
+        ..length
     };
 
     let mut rows = network::measure(sites, filter, &setup, length, seed).await;
@@ -331,4 +360,16 @@ pub(crate) async fn measure(
         at_a_distance = distance::measure(sites, filter, &setup, length, seed).await;
     }
     (rows, at_a_distance)
+}
+
+/// Starts a replica, and waits until it follows its master.
+async fn replica_of(master: &RedisServer) -> RedisServer {
+    let replica = RedisServer::start(&["--replicaof", "127.0.0.1", &master.port().to_string()]);
+    let is_online = async || {
+        master
+            .ask(&["INFO", "replication"])
+            .contains("state=online")
+    };
+    eventually("the replica is online", is_online).await;
+    replica
 }

@@ -81,15 +81,19 @@ async fn compare<C: Client>(group: &[Case], length: HttpLength, seed: u64) -> Ve
     eprintln!("{HTTP}: {route}, {}, {tier:?}", shape.name());
     let mut requests = Vec::new();
     for case in group {
-        // On all connections, which also fills the site's pool before the first round.
-        let users = length.sessions.div_ceil(CONNECTIONS);
+        // On many connections, which also fills the site's pool before the first round.
+        let users = length
+            .sessions
+            .max(length.connections)
+            .div_ceil(CONNECTIONS);
         let signed_in = join_all((0..CONNECTIONS).map(|_| sign_in::<C>(case, users))).await;
         requests.push(signed_in.into_iter().flatten().collect());
     }
     // Only now, because actix-web closes a connection that is idle for five seconds.
     let mut loads = Vec::new();
     for ((_, address), requests) in group.iter().zip(requests) {
-        loads.push((Load::<C>::connect(*address, requests).await, Vec::new()));
+        let load = Load::<C>::connect(*address, length.connections, requests).await;
+        loads.push((load, Vec::new()));
     }
     for at in turns(loads.len(), length.rounds, seed) {
         let (load, rounds) = &mut loads[at];
