@@ -46,7 +46,7 @@ impl<T: Clone + Send + Sync + 'static> SingleFlight<T> {
         &self,
         work: impl Future<Output = Result<T, StoreError>> + Send + 'static,
     ) -> Flight<T> {
-        let runtime = self.spawner.runtime();
+        let runtime = self.spawner.runtime_for_socket();
         let mut latest = self.latest.lock();
 
         // `has_changed` fails once the sender is dropped, so `Ok` means that the work still runs.
