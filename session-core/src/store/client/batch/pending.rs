@@ -32,10 +32,10 @@ pub(super) struct Batch<S: BatchSender> {
 }
 
 impl<S: BatchSender> Batch<S> {
-    pub(super) const fn new() -> Self {
+    pub(super) fn with_capacity(operations: usize) -> Self {
         Self {
-            operations: Vec::new(),
-            callers: Vec::new(),
+            operations: Vec::with_capacity(operations),
+            callers: Vec::with_capacity(operations),
         }
     }
 
