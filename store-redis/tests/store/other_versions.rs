@@ -1,32 +1,56 @@
 //! The differences of newer servers. The step `other-servers` runs these tests on them.
 
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
-use session_core::store::SessionStore as _;
-use test_servers::{RedisServer, eventually};
-use test_support::sessions::{live, set, visitor};
-use test_support::time::skip;
+use session_core::store::{Change, SessionStore as _};
+use session_core::{Clock as _, SystemClock};
+use test_servers::RedisServer;
+use test_support::sessions::{applied, live, set, visitor};
 
-use crate::support::{connect, count};
+use crate::support::{connect, start};
 
-/// An older replica would skip `SET … IFEQ`, and so miss the change.
+/// An older replica would skip `SET … IFEQ`, and so miss the change. Replicas receive the same
+/// commands as the append-only file.
 #[tokio::test]
-async fn a_replica_that_is_attached_later_gets_changes_from_scripts() {
-    let server = RedisServer::start(&["--repl-diskless-sync-delay", "0"]);
+async fn no_condition_is_replicated() {
+    let server = RedisServer::start(&["--appendonly", "yes", "--appendfsync", "always"]);
     let store = connect(&server.url()).await.unwrap();
     let id = visitor(&store).await;
-    let _replica = RedisServer::start(&["--replicaof", "127.0.0.1", &server.port().to_string()]);
-    let is_attached = async || count(&server, "replication", "connected_slaves:") == 1;
-    eventually("the replica is attached", is_attached).await;
-    skip(Duration::from_secs(1)).await;
-
-    // The script compares by `GETRANGE`.
-    let reads = || count(&server, "commandstats", "cmdstat_getrange:calls=");
-    for number in 0..20 {
+    for change in [set("n", "12345"), set("n", "23456").touch()] {
         let seen = live(&store, id).await;
-        let before = reads();
-        let change = set("n", &number.to_string());
         store.apply(id, &change, seen.as_ref()).await.unwrap();
-        assert!(reads() > before);
+    }
+
+    let setting = server.ask(&["CONFIG", "GET", "dir"]);
+    let folder = Path::new(setting.lines().last().unwrap());
+    // Redis 6.2 has a single file.
+    let log = fs::read(folder.join("appendonlydir/appendonly.aof.1.incr.aof"))
+        .or_else(|_| fs::read(folder.join("appendonly.aof")))
+        .unwrap();
+    let log = String::from_utf8_lossy(&log);
+    assert!(log.contains("23456") && !log.contains("IFEQ"));
+}
+
+/// `SET … IFEQ` takes the expiry in whole seconds.
+#[tokio::test]
+async fn an_edited_session_ends_up_to_a_second_early_unless_it_is_about_to_end() {
+    let (server, store) = start().await;
+    let id = visitor(&store).await;
+    let key = server.ask(&["KEYS", "*:s:*"]);
+
+    for (minutes, most_early) in [(10, 1000), (4, 1)] {
+        let shorten = Change::new().shorten(Duration::from_mins(minutes));
+        let seen = applied(store.apply(id, &shorten, None).await);
+        let edit = set("n", &minutes.to_string());
+        let record = applied(store.apply(id, &edit, Some(&seen)).await);
+
+        // Redis 6.2 cannot name the time of an expiry, but it lies between these two.
+        let before = SystemClock.now();
+        let left = Duration::from_millis(server.ask(&["PTTL", &key]).parse().unwrap());
+        let after = SystemClock.now();
+        assert!(before + left < record.expires_at());
+        assert!(after + left + Duration::from_millis(most_early) >= record.expires_at());
     }
 }

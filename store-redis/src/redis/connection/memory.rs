@@ -9,8 +9,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use session_core::store::wait::Deadline;
 
-use crate::redis::connection::MAX_AGE;
 use crate::redis::protocol::server_info::ServerInfo;
+
+/// The time for which a reply to `INFO` is used.
+const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// The percentage of the limit up to which nothing is refused (`Record::share_of`).
 const ROOMY: usize = 80;

@@ -218,12 +218,16 @@ impl Client {
 
     /// Returns whether the server of a slot is known to have `SET … IFEQ`.
     pub(crate) fn has_ifeq(&self, slot: u16) -> bool {
-        self.last_connection(slot).is_some_and(Connection::has_ifeq)
+        self.last_connection(slot)
+            .is_some_and(|connection| connection.has_ifeq)
     }
 
     /// The last connection to the server of a slot, open or not.
     pub(crate) fn last_connection(&self, slot: u16) -> Option<Arc<Connection>> {
-        self.known_node_for(slot)?.last()
+        match &self.servers {
+            Servers::One(node) => node.last(),
+            Servers::Cluster(cluster) => cluster.known_master_of(slot)?.last(),
+        }
     }
 
     /// Decides whether the store can start although the master of `slot` has failed with `error`.
