@@ -7,8 +7,10 @@ use std::time::Duration;
 use session_core::store::{Change, NewRecord, SessionId, SignInLimit, SignInOutcome, Subject};
 use session_core::{LimitPolicy, Timeouts};
 
-use super::support::{NOW, change, create, delete, frames, give, hash, link, pair, replica, talk};
-use crate::replica::{Effect, Effects, Now, Replica, ReplicaOptions};
+use super::support::{
+    NOW, after, change, create, delete, frames, give, hash, link, pair, replica, talk,
+};
+use crate::replica::{Effect, Effects, LookedUp, Now, Replica, ReplicaOptions};
 use crate::state::Incarnation;
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -40,7 +42,7 @@ fn sign_in(
 
     let new = NewRecord::new(
         hash(1),
-        Timeouts::new(lasts).with_idle(Duration::from_mins(30)),
+        Timeouts::new(lasts).with_idle(Duration::from_mins(30).max(lasts / 2)),
     )
     .with_predecessor(replaces);
     let ticket = at.ticket(now, &alice()).unwrap();
@@ -72,6 +74,36 @@ fn replicated_sessions_count_against_the_limit() {
     link(&mut one, &mut other);
     talk(&mut one, &mut other);
     assert_eq!([live(&one), live(&other)], [3, 3]);
+}
+
+/// Nodes learn of a use at different times, and those of Release 15 ignore it.
+#[test]
+fn sign_ins_that_cross_end_the_oldest_session_and_not_an_abandoned_one() {
+    let (mut one, mut other) = pair();
+    let day = 24 * HOUR;
+    let [oldest, abandoned] = [1, 2].map(|number| sign_in(&mut one, NOW, number, None, None, day));
+    for id in [oldest, abandoned] {
+        change(&mut one, id, &Change::new().promote(hash(1)));
+    }
+
+    let touch = Change::new().touch();
+    let touched = one.apply(
+        after(120),
+        oldest,
+        &touch,
+        LookedUp::Yes,
+        &mut Effects::new(),
+    );
+    touched.unwrap();
+    talk(&mut one, &mut other);
+
+    for at in [&mut one, &mut other] {
+        sign_in(at, after(2 * 60 * 60), 3, None, up_to(3), day);
+    }
+    talk(&mut one, &mut other);
+
+    let ids = Vec::from_iter(one.live_of(NOW.wall, &alice()).map(|(id, _)| id));
+    assert_eq!((ids.len(), ids.contains(&abandoned)), (3, true));
 }
 
 #[test]
