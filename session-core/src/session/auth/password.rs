@@ -100,7 +100,7 @@ impl SessionHandle {
         let owner = live.device_id();
 
         // Announced first, so that a concurrent request does not end the session for its new stamp.
-        let changing = Stamp::changing(before.digest, sessions.now() + LONGEST_CHANGE);
+        let changing = Stamp::changing(before.digest.clone(), sessions.now() + LONGEST_CHANGE);
         self.run_uncancellable(move |session| async move {
             session.replace_stamp(owner, &changing).await
         })

@@ -5,6 +5,9 @@
 //! - No call waits for good. A plain lock would deadlock if its holder is no longer polled, as in a
 //!   branch of `select!`. So a call that has to wait for a load polls it.
 
+use std::future::poll_fn;
+use std::task::Poll;
+
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
 use parking_lot::Mutex;
@@ -20,12 +23,23 @@ pub(crate) struct Loading(Mutex<Option<WeakShared<Load>>>);
 impl Loading {
     /// Runs `load` once no other load is in progress.
     pub(crate) async fn run(&self, load: Load) -> Result<(), SessionError> {
-        let load = load.shared();
+        let mut load = load.shared();
         while let Err(earlier) = self.try_begin(&load) {
             // Only its own caller gets its error.
             let _ = earlier.await;
         }
-        load.await
+
+        // A `Shared` that completes also wakes the task that is polling it, and the server would
+        // poll its whole connection once more. So after a wait, it is first polled without a waker.
+        let mut has_waited = false;
+        poll_fn(|context| {
+            if has_waited && let Some(result) = (&mut load).now_or_never() {
+                return Poll::Ready(result);
+            }
+            has_waited = true;
+            load.poll_unpin(context)
+        })
+        .await
     }
 
     /// Gives `load` its turn, or returns the one that has it.

@@ -9,6 +9,7 @@
 //! - **The extractors call it, and the layer does not,** so that a static file costs no load.
 
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 
 use futures_util::FutureExt as _;
 
@@ -61,10 +62,12 @@ impl SessionHandle {
 
     /// The timeout needs no task here, because nothing pauses an extractor.
     async fn user_in_this_task(&self, id: &Subject) -> Option<()> {
-        let load = self.known_user_or(id, self.sessions().load_user_without_pause(id));
+        // Each future is pinned, or the next one would hold it twice.
+        let load = pin!(self.sessions().load_user_without_pause(id));
+        let load = self.known_user_or(id, load);
 
         // A panic must not prevent a sign-out. The first use meets it again, and passes it on.
-        let load = AssertUnwindSafe(load).catch_unwind();
+        let load = pin!(AssertUnwindSafe(load).catch_unwind());
         let known = self.while_connected(load).await?;
         known.ok()?.ok().map(drop)
     }

@@ -216,7 +216,7 @@ impl SessionHandle {
             }
             None => {
                 // If this fails, the next request tries again.
-                let stamp = Stamp::new(user.digest);
+                let stamp = Stamp::new(user.digest.clone());
                 if let Ok(record) = self.sessions().set_first_stamp(id, record, &stamp).await {
                     self.state(|state| state.refresh_unless_revoked(id, &record));
                 }
@@ -256,7 +256,7 @@ impl SessionHandle {
         }
 
         // The stamps differ while the session is changing the password: it is too early to tell.
-        if latest != Some(user.digest) {
+        if latest.as_ref() != Some(&user.digest) {
             let busy = BoxError::from("the user's password is being changed");
             return Err(SessionError::Users(busy.into()));
         }

@@ -38,8 +38,14 @@ impl SessionHandle {
 
     /// Returns the user of an authenticated session; `None` if there is no user, or no hook.
     pub(crate) async fn current_user(&self) -> Result<Option<User>, SessionError> {
+        let known = self.state(|state| state.users.get(state.subject()?).cloned());
+        if let Some(known) = known {
+            return known;
+        }
+
+        // Boxed, because the check has nearly always loaded the user.
         match (self.signed_in(), &self.sessions().shared.users) {
-            (Ok((subject, _)), Some(_)) => self.user_of(&subject).await,
+            (Ok((subject, _)), Some(_)) => Box::pin(self.user_of(&subject)).await,
             _ => Ok(None),
         }
     }

@@ -7,6 +7,7 @@ use std::any::{TypeId, type_name};
 use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::panic::resume_unwind;
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -162,7 +163,7 @@ impl Sessions {
     }
 
     async fn run_hook_with_timeout(&self, found: Found<'_>) -> Loaded {
-        let loaded = self.timeout(TIMEOUT, run_hook(found)).await;
+        let loaded = self.timeout(TIMEOUT, pin!(run_hook(found))).await;
         loaded.unwrap_or_else(timed_out)
     }
 

@@ -2,7 +2,6 @@
 //!
 //! Features reach them through `current.rs`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -22,8 +21,8 @@ pub(crate) const MAX_AGE_AT_FIRST_USE: Duration = Duration::from_secs(30);
 /// The results of the application's hook, `Users::load`, in one request.
 #[derive(Debug, Default)]
 pub(crate) struct LoadedUsers {
-    /// `Ok(None)` if the application has no such user. Boxed, because the map allocates for eleven.
-    by_id: BTreeMap<Subject, Box<Result<Option<User>, SessionError>>>,
+    /// `Ok(None)` if the application has no such user. Nearly every request has just one.
+    by_id: Vec<(Subject, Result<Option<User>, SessionError>)>,
     /// The time of the last call.
     loaded_at: Option<Instant>,
     /// The session whose users were loaded ahead, with the stamp that it had just before.
@@ -44,18 +43,19 @@ impl LoadedUsers {
     /// hold that while it waits for another.
     pub(super) fn forget_if_older_than(&mut self, age: Duration) {
         let is_old = self.age().is_some_and(|own| own >= age);
-        if is_old && self.by_id.values().all(|loaded| loaded.is_ok()) {
+        if is_old && self.by_id.iter().all(|(_, loaded)| loaded.is_ok()) {
             self.forget();
         }
     }
 
     pub(super) fn get(&self, id: &str) -> Option<&Result<Option<User>, SessionError>> {
-        self.by_id.get(id).map(Box::as_ref)
+        let (_, loaded) = self.by_id.iter().find(|(own, _)| own.as_str() == id)?;
+        Some(loaded)
     }
 
     /// Returns `true` if a user is certain to be loaded later than the stamp of this record.
     pub(super) fn is_newer(&self, user: &Subject, id: SessionId, record: &Record) -> bool {
-        !self.by_id.contains_key(user) || self.ahead_of == Some((id, record.revision()))
+        self.get(user.as_str()).is_none() || self.ahead_of == Some((id, record.revision()))
     }
 
     /// Follows the session to a newer record with the same stamp, as after a keep-alive.
@@ -67,11 +67,12 @@ impl LoadedUsers {
     }
 
     pub(super) fn insert(&mut self, id: &Subject, loaded: Result<Option<User>, SessionError>) {
-        self.by_id.insert(id.clone(), Box::new(loaded));
+        self.remove(id);
+        self.by_id.push((id.clone(), loaded));
     }
 
     pub(super) fn remove(&mut self, id: &Subject) {
-        self.by_id.remove(id);
+        self.by_id.retain(|(own, _)| own != id);
     }
 
     /// Forgets the users, but not their check.
@@ -81,11 +82,11 @@ impl LoadedUsers {
 
     /// Forgets all but the users whom the hook has not found.
     pub(super) fn keep_only_missing(&mut self) {
-        self.by_id.retain(|_, loaded| matches!(**loaded, Ok(None)));
+        self.by_id.retain(|(_, loaded)| matches!(loaded, Ok(None)));
     }
 
     pub(super) fn forget_failures(&mut self) {
-        self.by_id.retain(|_, loaded| loaded.is_ok());
+        self.by_id.retain(|(_, loaded)| loaded.is_ok());
     }
 
     /// Records that the hook has just been called.

@@ -42,7 +42,7 @@ impl<'a> Entries<'a> {
 
         let text =
             str::from_utf8(entries.data).map_err(|_| Corrupt("invalid UTF-8 in an entry"))?;
-        let mut last: Option<&str> = None;
+        let mut last = None;
         let mut end = 0;
         for row in 0..count {
             let (name_end, value_end) = entries.ends(row);
@@ -57,11 +57,12 @@ impl<'a> Entries<'a> {
             };
 
             check_name(name).map_err(|_| Corrupt("invalid entry name"))?;
-            if last.is_some_and(|last| sort_key(last.as_bytes()) >= sort_key(name.as_bytes())) {
+            let key = Some(sort_key(name.as_bytes()));
+            if last >= key {
                 return Err(Corrupt("entries out of order"));
             }
 
-            last = Some(name);
+            last = key;
             end = value_end;
         }
 
