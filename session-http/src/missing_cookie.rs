@@ -128,7 +128,7 @@ impl Exchange<'_> {
 
     fn cookie_hash(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
-        for value in self.transport.cookie.values(&self.request.head) {
+        for value in self.transport.cookie.family(&self.request.head).values() {
             value.hash(&mut hasher);
         }
         hasher.finish()

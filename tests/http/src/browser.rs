@@ -87,6 +87,10 @@ impl Browser {
         self.send(post("/")).header("sec-fetch-dest", "document")
     }
 
+    pub(crate) fn image(&self) -> request::Builder {
+        self.send(get("/")).header("sec-fetch-dest", "image")
+    }
+
     /// Stores cookies as RFC 6265 says: the last valid attribute counts, `Max-Age` outranks
     /// `Expires`, and text after a date is ignored.
     pub(crate) fn receive(&mut self, response: &Response<Incoming>) {

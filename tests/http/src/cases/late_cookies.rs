@@ -16,6 +16,9 @@ pub(super) fn cases() -> Vec<Case> {
     cases![
         all_first_writes_of_a_visitor_are_kept,
         two_sessions_that_disagree_are_not_mixed,
+        a_slow_first_write_does_not_replace_a_cart,
+        the_spares_of_a_burst_are_removed,
+        a_page_is_served_while_two_sessions_cannot_be_joined,
         a_first_write_leaves_the_cookie_of_a_sign_in_alone,
         a_visitors_cookie_does_not_hide_a_thief_from_the_sign_out,
         a_renewal_leaves_the_cookie_of_a_sign_in_alone,
@@ -83,21 +86,62 @@ async fn all_first_writes_of_a_visitor_are_kept(given: Given) {
 /// Somebody has verified their own address in one session, and entered another in the second.
 async fn two_sessions_that_disagree_are_not_mixed(given: Given) {
     let world = given.world().await;
-    let writes: [&[_]; 2] = [&[("address", 1)], &[("address", 2), ("is-verified", 1)]];
+    let writes: [&[_]; 2] = [&[("n", 1), ("is-verified", 1)], &[("n", 2)]];
     let mut browser = first_writes(&world, &writes).await;
-    assert_eq!(browser.play(&world, names).await, "address");
+    assert_eq!(browser.play(&world, names).await, "n");
+    assert_eq!(browser.play(&world, read_n).await, "Some(2)");
+}
+
+async fn a_slow_first_write_does_not_replace_a_cart(given: Given) {
+    let world = given.world().await;
+    let mut browser = first_writes(&world, &[&[("n", 2)]]).await;
+
+    let clock = world.clock.clone();
+    let upload = async move |session| {
+        clock.advance(Duration::from_secs(1));
+        insert_1(session).await
+    };
+    browser.receive(&world.play(Browser::default().request(), upload).await);
+    assert_eq!(browser.play(&world, read_n).await, "Some(2)");
+}
+
+async fn the_spares_of_a_burst_are_removed(given: Given) {
+    let world = given.world().await;
+    let writes: [&[_]; 60] = [&[("n", 1)]; 60];
+    let mut browser = first_writes(&world, &writes).await;
+    for _ in 0..10 {
+        assert_eq!(browser.play(&world, read_n).await, "Some(1)");
+    }
+    assert_eq!(browser.cookie_names().len(), 2);
+}
+
+async fn a_page_is_served_while_two_sessions_cannot_be_joined(given: Given) {
+    let world = given.world().await;
+    let mut browser = first_writes(&world, &[&[("a", 1)], &[("b", 1)]]).await;
+
+    world.store.fail_all(&[Verb::Apply], Fault::Refused);
+    let page = world.play(browser.send(get("/")), names).await;
+    assert_eq!(page.status(), 200);
+    browser.receive(&page);
+
+    world.store.heal();
+    assert_eq!(browser.play(&world, names).await, "a b");
 }
 
 async fn a_first_write_leaves_the_cookie_of_a_sign_in_alone(given: Given) {
     let world = given.world().await;
-    for has_expired_cookie in [false, true] {
+    let kinds = [Browser::request, Browser::image];
+    for (request, has_expired_cookie) in kinds
+        .into_iter()
+        .flat_map(|kind| [(kind, false), (kind, true)])
+    {
         let mut browser = Browser::default();
         if has_expired_cookie {
             browser.play(&world, as_alice).await;
             world.pass(60 * 60);
         }
 
-        let late = world.play(browser.request(), insert_1).await;
+        let late = world.play(request(&browser), insert_1).await;
         browser.play(&world, as_alice).await;
         browser.receive(&late);
         assert_settled(&world, &mut browser, Some("alice")).await;
@@ -210,6 +254,9 @@ async fn a_write_beside_a_sign_in_is_kept_or_refused(given: Given) {
     let (slow, _stopped) = around(&world, cart(), insert_2, signing_in).await;
     assert_problem(slow, 409, "ended").await;
     assert_problem(world.play(cart(), insert_1).await, 409, "ended").await;
+
+    let clear = async |session: SessionHandle| session.clear().await.map(|()| StatusCode::OK);
+    assert_problem(world.play(cart(), clear).await, 409, "ended").await;
 
     // Neither a page view nor a second click is refused.
     for request in [browser.send(get("/cart")), browser.request()] {

@@ -6,14 +6,16 @@ use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
 use session_http::{CookieOptions, PreviousCookie};
 
 use crate::browser::{Browser, Gateway};
-use crate::client::{cookie, get, post, set_cookies, text, with};
+use crate::client::{cookie, post, set_cookies, text, with};
 use crate::suite::Case;
 use crate::world::{Given, World, as_alice, insert_1, read_n, renew, sign_in, sign_out};
 
 pub(super) fn cases() -> Vec<Case> {
     cases![
         a_spare_has_the_attributes_of_the_cookie,
-        a_program_and_an_image_get_one_cookie,
+        a_program_gets_one_cookie,
+        the_images_of_a_page_share_one_spare,
+        a_visitors_spare_lasts_a_day,
         a_spare_counts_only_beside_the_cookie,
         no_spare_undoes_a_sign_out_on_a_server_of_the_last_release,
         the_spares_of_a_former_form_are_removed_with_it,
@@ -33,7 +35,7 @@ async fn a_spare_has_the_attributes_of_the_cookie(given: Given) {
         .with(|transport, _| transport.with_cookie(cookie))
         .await;
 
-    let response = world.play(Browser::default().request(), insert_1).await;
+    let response = world.play(Browser::default().request(), as_alice).await;
     let [first, spare, last] = set_cookies(&response)[..] else {
         panic!("{:?}", response.headers());
     };
@@ -48,14 +50,33 @@ async fn a_spare_has_the_attributes_of_the_cookie(given: Given) {
     );
 }
 
-async fn a_program_and_an_image_get_one_cookie(given: Given) {
+async fn a_program_gets_one_cookie(given: Given) {
     let world = given.world().await;
-    let image = Browser::default().send(get("/").header("sec-fetch-dest", "image"));
+    let response = world.play(post("/"), insert_1).await;
+    assert!(cookie(&response).unwrap().starts_with("__Host-id="));
+}
 
-    for request in [post("/"), image] {
-        let response = world.play(request, insert_1).await;
-        assert!(cookie(&response).unwrap().starts_with("__Host-id="));
+async fn the_images_of_a_page_share_one_spare(given: Given) {
+    let world = given.world().await;
+    let mut browser = Browser::default();
+    for _ in 0..3 {
+        browser.receive(&world.play(Browser::default().image(), insert_1).await);
     }
+    assert_eq!(browser.cookie_names().len(), 2);
+
+    browser.play(&world, as_alice).await;
+    assert_eq!(browser.cookie_names().len(), 2);
+}
+
+/// Behind a gateway that hides spares, nothing else removes those of concurrent first writes.
+async fn a_visitors_spare_lasts_a_day(given: Given) {
+    let world = given.world().await;
+    let mut browser = Browser::default();
+    let response = world.play(browser.request(), insert_1).await;
+    assert!(set_cookies(&response)[1].ends_with("; Max-Age=86400"));
+
+    browser.receive(&response);
+    assert!(browser.max_age > Some(86_400));
 }
 
 /// SECURITY 35
