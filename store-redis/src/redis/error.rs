@@ -131,6 +131,12 @@ pub(crate) fn of_reply(error: RedisError, writes: bool) -> Failure {
     }
 }
 
+/// Returns `true` if the server did not understand a command, and so did not execute it.
+pub(crate) fn is_syntax_error(error: &StoreError) -> bool {
+    let cause: Option<&RedisError> = error.source().and_then(|cause| cause.downcast_ref());
+    cause.and_then(RedisError::detail) == Some("syntax error")
+}
+
 /// Finds the error in [`REFUSALS`].
 fn refusal(error: &RedisError) -> Option<(&'static str, ErrorKind)> {
     let code = error.code();

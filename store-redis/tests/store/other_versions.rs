@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use session_core::store::{Change, SessionStore as _};
 use session_core::{Clock as _, SystemClock};
-use test_servers::RedisServer;
-use test_support::sessions::{applied, live, set, visitor};
+use test_servers::{RedisServer, eventually};
+use test_support::sessions::{applied, live, record_with_idle, set, visitor};
 
-use crate::support::{connect, start};
+use crate::support::{builder, connect, start};
 
 /// An older replica would skip `SET … IFEQ`, and so miss the change. Replicas receive the same
 /// commands as the append-only file.
@@ -53,4 +53,27 @@ async fn an_edited_session_ends_up_to_a_second_early_unless_it_is_about_to_end()
         assert!(before + left < record.expires_at());
         assert!(after + left + Duration::from_millis(most_early) >= record.expires_at());
     }
+}
+
+#[tokio::test]
+async fn an_edit_succeeds_after_a_failover_to_an_older_server() {
+    let mut server = RedisServer::start(&[]);
+    let store = builder(&server).without_feed().connect().await.unwrap();
+    let id = visitor(&store).await;
+
+    // The machine's own Redis stands in for a replica, and takes over the address.
+    let older = RedisServer::start_program(Path::new("redis-server"));
+    let copy = record_with_idle(Duration::from_hours(1));
+    let filler = connect(&older.url()).await.unwrap();
+    filler.create(id, &copy).await.unwrap();
+
+    let seen = live(&store, id).await;
+    server.kill();
+    let port = server.port().to_string();
+    assert_eq!(older.ask(&["CONFIG", "SET", "port", &port]), "OK");
+    let has_noticed = async || format!("{store:?}").contains("is_open: false");
+    eventually("the connection is closed", has_noticed).await;
+
+    let record = applied(store.apply(id, &set("n", "1"), seen.as_ref()).await);
+    assert_eq!(record.get("n"), Some("1"));
 }
