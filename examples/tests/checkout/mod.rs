@@ -3,7 +3,7 @@
 mod orders;
 mod printed;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io;
 
 use axum::routing::post;
@@ -21,6 +21,7 @@ const BANK: &str = "https://bank.test/";
 thread_local! {
     static ORDERS: RefCell<Orders> = RefCell::default();
     static USERS_CART: RefCell<Items> = RefCell::default();
+    static READS_ORDER: Cell<bool> = const { Cell::new(false) };
     static FAILURES: RefCell<Failures> = RefCell::default();
 }
 
@@ -43,6 +44,7 @@ async fn close_order(key: &str) -> io::Result<()> {
 }
 
 async fn paid_items(key: &str) -> io::Result<Option<Items>> {
+    READS_ORDER.set(true);
     step(|orders| orders.paid_items(key)).await
 }
 
@@ -181,7 +183,8 @@ async fn a_slow_page_does_not_remove_a_paid_item_that_was_added_again() {
 
     // It has loaded the session, and waits for the table of orders.
     let mut page = Box::pin(buyer.0.visit("/check-out"));
-    for _ in 0..3 {
+    READS_ORDER.set(false);
+    while !READS_ORDER.get() {
         assert!((&mut page).now_or_never().is_none());
     }
     buyer.add(1).await;

@@ -69,14 +69,12 @@ async fn a_login_or_a_permission_that_is_refused_later_is_an_outage() {
         [loaded.err(), written.err()].map(|error| error.map(|error| error.kind()))
     };
     let unavailable = Some(ErrorKind::Unavailable);
-    assert_eq!(outage("-getrange").await, [unavailable; 2]);
-
-    // A newer server needs no script for a write, but any needs one for a sign-out.
-    let _ = with_acl(&server, "+getrange -evalsha -eval");
-    assert!(live(&store, id).await.is_some());
-    let deleted = store.delete(id, Remember::Id).await;
-    assert_eq!(deleted.err().map(|error| error.kind()), unavailable);
-
+    // A write needs `GETRANGE` only on a server without `SET … IFEQ`.
+    assert_eq!(outage("-getrange").await[0], unavailable);
+    assert_eq!(
+        outage("+getrange -evalsha -eval").await,
+        [None, unavailable]
+    );
     let cannot_set = outage("+evalsha +eval -set").await;
     assert_eq!(cannot_set, [None, unavailable]);
     assert_eq!(outage("+set resetpass >other").await, [None; 2]);

@@ -233,8 +233,9 @@ fn replace_and_partition_first_master(cluster: &mut RedisCluster) {
 
     let master = &mut cluster.masters()[0];
     master.restart();
+    // Redis marks the others as `fail?`, and Valkey as `fail`.
     assert!(until(|| {
-        master.ask(&["CLUSTER", "NODES"]).matches("fail?").count() == 5
+        master.ask(&["CLUSTER", "NODES"]).matches(",fail").count() == 5
     }));
 }
 

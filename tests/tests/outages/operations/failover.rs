@@ -65,6 +65,13 @@ fn until_all_know(cluster: &mut RedisCluster) {
 
 async fn sentinels_choose_another_master_under_load() {
     let mut sentinel = block_in_place(RedisSentinel::start);
+    // With one second, which is also the interval of their pings, they sometimes take the new
+    // master for dead, too. That second failover loses writes after the store has recovered.
+    for sentinel in sentinel.sentinels() {
+        let setting = ["SENTINEL", "SET", "main", "down-after-milliseconds", "3000"];
+        assert_eq!(sentinel.ask(&setting), "OK");
+    }
+
     let ledger = Arc::new(Mutex::new(Ledger::default()));
     let (store, _) = connected(&sentinel.url(), GENEROUS, &ledger).await;
     // Both replicas have followed from the start.
