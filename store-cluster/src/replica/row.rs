@@ -202,7 +202,7 @@ impl Packed {
     /// Returns the record as the limit on sessions counts it: without its entries, and with the
     /// predecessor of its sign-in, even if the end of that one has been confirmed since.
     ///
-    /// It never counts as abandoned: nodes may disagree on that, and would each end another session.
+    /// It never counts as abandoned: nodes may disagree on that, and end different sessions.
     pub(crate) fn at_sign_in(&self) -> Record {
         let header = Header {
             last_seen_at: Timestamp::MAX,
