@@ -52,8 +52,7 @@ impl Settings {
         socket.tcp.nodelay = nodelay;
 
         let pool = Pool::new(config, None, Some(socket), None, connections).unwrap();
-        pool.connect();
-        pool.wait_for_connect().await.unwrap();
+        pool.init().await.unwrap();
         pool
     }
 
