@@ -72,13 +72,22 @@ impl Live {
 
     /// The user who is signed in; `None` in a visitor's session.
     pub(crate) fn subject(&self) -> Option<&str> {
+        str::from_utf8(self.subject_bytes()?).ok()
+    }
+
+    /// Like [`subject`](Self::subject), for a caller that only compares.
+    pub(crate) fn subject_bytes(&self) -> Option<&[u8]> {
         match &self.link {
-            Some(link) => Some(link.subject.as_str()),
-            None => self.record.subject(),
+            Some(link) => Some(link.subject.as_str().as_bytes()),
+            None => self.record.subject_bytes(),
         }
     }
 
-    /// The impersonator of that user, if any.
+    pub(crate) fn is_signed_in(&self) -> bool {
+        self.subject_bytes().is_some()
+    }
+
+    /// The impersonator of the user, if any.
     pub(crate) fn actor(&self) -> Option<&Subject> {
         self.link.as_ref()?.actor.as_ref()
     }

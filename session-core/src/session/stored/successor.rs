@@ -34,14 +34,21 @@ impl Successor {
         reserved::read(record, SUCCESSOR)
     }
 
-    /// Returns `true` if a write of this request is too late for the copy, and has to be refused.
+    /// Returns `true` if a write of this request is too late for a copy of `record`, and has to be
+    /// refused.
     ///
     /// The writes of a page view are incidental. Those of a second click on the sign-in form reach
     /// its own new session.
-    pub(crate) fn misses(&self, request: &Presented, arrived_at: Timestamp) -> bool {
+    pub(crate) fn misses(
+        record: &Record,
+        request: &Presented,
+        arrived_at: impl FnOnce() -> Timestamp,
+    ) -> bool {
         !request.is_safe
-            && arrived_at < self.copied_at + ROUND_TRIP
-            && request.route() != self.route
+            && Self::of(record).is_some_and(|successor| {
+                arrived_at() < successor.copied_at + ROUND_TRIP
+                    && request.route() != successor.route
+            })
     }
 }
 

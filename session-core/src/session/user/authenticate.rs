@@ -47,7 +47,10 @@ fn passes_now(state: &mut State) -> bool {
         return false;
     };
 
-    match live.subject().and_then(|owner| state.users.get(owner)) {
+    match live
+        .subject_bytes()
+        .and_then(|owner| state.users.get(owner))
+    {
         Some(Ok(Some(user))) if Stamp::is_just(&live.record, &user.digest) => {
             state.mark_checked(live.id, Checked::Valid);
             true
@@ -92,7 +95,7 @@ impl SessionHandle {
     /// Checks the session's users, unless this request already has the result for this session.
     async fn check_once(self) -> Result<(), SessionError> {
         let (live, known) = self.state(|state| (state.live().cloned(), state.users.checked()));
-        let Some(live) = live.filter(|live| live.subject().is_some()) else {
+        let Some(live) = live.filter(Live::is_signed_in) else {
             return Ok(());
         };
 

@@ -38,7 +38,7 @@ impl SessionHandle {
 
     /// Returns the user of an authenticated session; `None` if there is no user, or no hook.
     pub(crate) async fn current_user(&self) -> Result<Option<User>, SessionError> {
-        let known = self.state(|state| state.users.get(state.subject()?).cloned());
+        let known = self.state(|state| state.users.get(state.live()?.subject_bytes()?).cloned());
         if let Some(known) = known {
             return known;
         }

@@ -48,8 +48,9 @@ impl LoadedUsers {
         }
     }
 
-    pub(super) fn get(&self, id: &str) -> Option<&Result<Option<User>, SessionError>> {
-        let (_, loaded) = self.by_id.iter().find(|(own, _)| own.as_str() == id)?;
+    pub(super) fn get(&self, id: impl AsRef<[u8]>) -> Option<&Result<Option<User>, SessionError>> {
+        let is_own = |own: &Subject| own.as_str().as_bytes() == id.as_ref();
+        let (_, loaded) = self.by_id.iter().find(|(own, _)| is_own(own))?;
         Some(loaded)
     }
 

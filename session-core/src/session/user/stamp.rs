@@ -42,10 +42,9 @@ impl Stamp {
     /// finds that, so it needs no JSON parser: Base64 has no character that JSON escapes.
     pub(crate) fn is_just(record: &Record, digest: &Digest) -> bool {
         let stored = record
-            .get(STAMP)
-            .and_then(|text| text.strip_prefix(r#"{"digest":""#))
-            .and_then(|rest| rest.strip_suffix(r#""}"#));
-        stored == Some(digest.as_str())
+            .get_bytes(STAMP)
+            .and_then(|text| text.strip_circumfix(br#"{"digest":""#, br#""}"#));
+        stored == Some(digest.as_str().as_bytes())
     }
 
     /// Returns `true` if a session is bound to another stamp than the current one.

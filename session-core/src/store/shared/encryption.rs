@@ -78,6 +78,6 @@ pub async fn hidden(store: &dyn SessionStore) -> Result<Hidden, StoreError> {
 #[must_use]
 pub fn key_of(record: &Record) -> Option<&str> {
     // Every session has this entry, and in plain text it never looks encrypted.
-    let text = record.get(crate::token::LINEAGE_ENTRY)?;
-    text.strip_prefix(PREFIX)?.get(..KEY_ID)
+    let text = record.get_bytes(crate::token::LINEAGE_ENTRY)?;
+    str::from_utf8(text.strip_prefix(PREFIX.as_bytes())?.get(..KEY_ID)?).ok()
 }

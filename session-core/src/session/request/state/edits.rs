@@ -79,7 +79,7 @@ impl State {
     /// Returns the size of all entries with this one, if nobody is signed in and the entry makes
     /// the session grow.
     pub(crate) fn grows_to(&mut self, name: &EntryName, value: &JsonText) -> Option<usize> {
-        if self.subject().is_some() {
+        if self.is_signed_in() {
             return None;
         }
 

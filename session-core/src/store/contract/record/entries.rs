@@ -44,8 +44,8 @@ impl<'a> Entries<'a> {
             str::from_utf8(entries.data).map_err(|_| Corrupt("invalid UTF-8 in an entry"))?;
         let mut last = None;
         let mut end = 0;
-        for row in 0..count {
-            let (name_end, value_end) = entries.ends(row);
+        for row in entries.table.as_chunks::<ROW>().0 {
+            let (name_end, value_end) = (u32_at(row, 0), u32_at(row, 4));
             if name_end < end || value_end < name_end {
                 return Err(Corrupt("overlapping entries"));
             }
@@ -123,10 +123,9 @@ impl<'a> Entries<'a> {
         Err(low)
     }
 
-    pub(super) fn get(self, name: &str) -> Option<&'a str> {
+    pub(super) fn get(self, name: &str) -> Option<&'a [u8]> {
         if self.len() > SHORT {
-            let row = self.search(name.as_bytes()).ok()?;
-            return str::from_utf8(self.value_bytes(row)).ok();
+            return Some(self.value_bytes(self.search(name.as_bytes()).ok()?));
         }
 
         // The lengths of the names exclude nearly all rows.
@@ -136,7 +135,7 @@ impl<'a> Entries<'a> {
             let value_end = u32_at(row, 4);
             if start + name.len() == name_end && self.data.get(start..name_end)? == name.as_bytes()
             {
-                return str::from_utf8(self.data.get(name_end..value_end)?).ok();
+                return self.data.get(name_end..value_end);
             }
             start = value_end;
         }

@@ -124,6 +124,10 @@ pub(super) fn owner_at(bytes: &[u8]) -> usize {
 }
 
 pub(super) fn subject(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(subject_bytes(bytes)?).ok()
+}
+
+pub(super) fn subject_bytes(bytes: &[u8]) -> Option<&[u8]> {
     if !has_owner(bytes) {
         return None;
     }
@@ -131,7 +135,7 @@ pub(super) fn subject(bytes: &[u8]) -> Option<&str> {
     // The subject's length follows the nonce (8 bytes) and the attempt (4).
     let at = owner_at(bytes) + 12;
     let len = usize::from(u8_at(bytes, at));
-    str::from_utf8(bytes.get(at + 1..at + 1 + len)?).ok()
+    bytes.get(at + 1..at + 1 + len)
 }
 
 pub(super) fn predecessor(bytes: &[u8]) -> Option<SessionId> {
