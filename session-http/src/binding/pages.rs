@@ -73,7 +73,8 @@ impl Binding {
         request: &Request,
     ) -> Presented {
         let head = &request.head;
-        let is_listed = !self.initiators.is_empty() && request.verdict == OriginVerdict::Allowed;
+        let is_listed =
+            !self.initiators.is_empty() && transport.verdict(request) == OriginVerdict::Allowed;
         let cookies = transport.cookie.bound_values(head);
 
         // A browser that still has an expired cookie, because its clock was set back, has not
