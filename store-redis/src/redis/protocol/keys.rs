@@ -130,13 +130,10 @@ pub(crate) fn slot_of_shard(shard: Shard) -> u16 {
 /// CRC-16/XMODEM, as specified by Redis Cluster.
 fn crc16(bytes: &[u8]) -> u16 {
     bytes.iter().fold(0, |crc: u16, byte| {
-        (0..8).fold(crc ^ u16::from(*byte) << 8, |crc, _| {
-            if crc & 0x8000 == 0 {
-                crc << 1
-            } else {
-                crc << 1 ^ 0x1021
-            }
-        })
+        // Eight steps of the division by x¹⁶ + x¹² + x⁵ + 1 at once.
+        let top = (crc >> 8) ^ u16::from(*byte);
+        let top = top ^ (top >> 4);
+        (crc << 8) ^ (top << 12) ^ (top << 5) ^ top
     })
 }
 
