@@ -65,4 +65,22 @@ impl Release {
         }
         Ok(target.join("debug").join(program))
     }
+
+    /// Builds one of today's files as one more program of the release's demo, whose dependencies it
+    /// shares.
+    ///
+    /// # Errors
+    ///
+    /// If it does not compile.
+    pub fn build_file(&self, file: &Path) -> Result<PathBuf, String> {
+        let name = file.file_stem().unwrap_or_default().to_string_lossy();
+        let section = format!("\n[[bin]]\nname = {name:?}\npath = {file:?}\n");
+
+        let path = self.folder.join("demo/Cargo.toml");
+        let manifest = fs::read_to_string(&path).map_err(|error| error.to_string())?;
+        if !manifest.contains(&section) {
+            fs::write(path, manifest + &section).map_err(|error| error.to_string())?;
+        }
+        self.build("demo", &name)
+    }
 }

@@ -1,0 +1,111 @@
+//! What the shop's customers have seen during the day.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use super::shop::Items;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    #[default]
+    LastRelease,
+    Upgrade,
+    Today,
+    Rollback,
+    Closed,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Event {
+    /// A customer has done something.
+    Action,
+    /// A page or a reply has asked them to try again.
+    Error,
+    WrongfulSignOut,
+    /// They were signed in again after a sign-out.
+    UndoneSignOut,
+    /// Items have left a cart. They are lost unless they are paid for.
+    LeftCart(Items),
+    /// The bank has confirmed a payment, for which the customer had reviewed other items.
+    WrongOrder,
+}
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) phase: Phase,
+    pub(super) event: Event,
+    /// `true` if a visitor's first write was under way, whose cookie may come late.
+    pub(super) has_late_cookie: bool,
+    /// The customer's last steps.
+    pub(super) story: String,
+}
+
+#[derive(Default)]
+pub(super) struct Ledger {
+    phase: Mutex<Phase>,
+    entries: Mutex<Vec<Entry>>,
+    last_item: AtomicU32,
+}
+
+impl Ledger {
+    pub(super) fn begin(&self, phase: Phase) {
+        *self.phase.lock().unwrap() = phase;
+    }
+
+    pub(super) fn phase(&self) -> Phase {
+        *self.phase.lock().unwrap()
+    }
+
+    /// Returns an item that nobody has put into a cart yet.
+    pub(super) fn new_item(&self) -> u32 {
+        self.last_item.fetch_add(1, Ordering::Relaxed)
+    }
+
+    pub(super) fn add(&self, entry: Entry) {
+        self.entries.lock().unwrap().push(entry);
+    }
+
+    /// Prints the day, and returns the mishaps.
+    pub(super) fn close(&self, payments: &[Items]) -> Vec<Entry> {
+        let paid: Items = payments.iter().flatten().copied().collect();
+        let mut entries = std::mem::take(&mut *self.entries.lock().unwrap());
+        entries.retain(|entry| !matches!(&entry.event, Event::LeftCart(it) if it.is_subset(&paid)));
+
+        let mut table = BTreeMap::<Phase, [usize; 6]>::new();
+        for entry in &entries {
+            table.entry(entry.phase).or_default()[entry.event.column()] += 1;
+        }
+        let mut text = "actions, errors, wrongful sign-outs, undone sign-outs, lost carts, \
+                        wrong orders:\n"
+            .to_owned();
+        for (phase, counts) in table {
+            let _ = writeln!(text, "{counts:5?} {phase:?}");
+        }
+
+        entries.retain(|entry| !matches!(entry.event, Event::Action | Event::Error));
+        for entry in &entries {
+            let _ = writeln!(
+                text,
+                "{:?}, {:?}: {}",
+                entry.phase, entry.event, entry.story
+            );
+        }
+        println!("{text}{} payments", payments.len());
+        entries
+    }
+}
+
+impl Event {
+    const fn column(&self) -> usize {
+        match self {
+            Self::Action => 0,
+            Self::Error => 1,
+            Self::WrongfulSignOut => 2,
+            Self::UndoneSignOut => 3,
+            Self::LeftCart(_) => 4,
+            Self::WrongOrder => 5,
+        }
+    }
+}
