@@ -94,15 +94,19 @@ async fn two_sessions_that_disagree_are_not_mixed(given: Given) {
 
 async fn a_slow_first_write_does_not_replace_a_cart(given: Given) {
     let world = given.world().await;
-    let mut browser = first_writes(&world, &[&[("n", 2)]]).await;
+    for request in [Browser::request, Browser::image] {
+        let first = || request(&Browser::default());
+        let mut browser = Browser::default();
+        browser.receive(&world.play(first(), insert_2).await);
 
-    let clock = world.clock.clone();
-    let upload = async move |session| {
-        clock.advance(Duration::from_secs(1));
-        insert_1(session).await
-    };
-    browser.receive(&world.play(Browser::default().request(), upload).await);
-    assert_eq!(browser.play(&world, read_n).await, "Some(2)");
+        let clock = world.clock.clone();
+        let slow = async move |session| {
+            clock.advance(Duration::from_secs(1));
+            insert_1(session).await
+        };
+        browser.receive(&world.play(first(), slow).await);
+        assert_eq!(browser.play(&world, read_n).await, "Some(2)");
+    }
 }
 
 async fn the_spares_of_a_burst_are_removed(given: Given) {

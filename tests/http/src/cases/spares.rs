@@ -1,5 +1,7 @@
 //! Spare cookies: who gets them, what they open, and when they go.
 
+use std::time::Duration;
+
 use http::StatusCode;
 use session_core::SessionError;
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
@@ -16,6 +18,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_program_gets_one_cookie,
         the_images_of_a_page_share_one_spare,
         a_visitors_spare_lasts_a_day,
+        the_spare_of_a_slow_first_write_lasts_as_long_as_its_cookie,
         a_spare_counts_only_beside_the_cookie,
         no_spare_undoes_a_sign_out_on_a_server_of_the_last_release,
         the_spares_of_a_former_form_are_removed_with_it,
@@ -77,6 +80,20 @@ async fn a_visitors_spare_lasts_a_day(given: Given) {
 
     browser.receive(&response);
     assert!(browser.max_age > Some(86_400));
+}
+
+/// That cookie may have replaced a remembered user's, whose spare counts only beside this one.
+async fn the_spare_of_a_slow_first_write_lasts_as_long_as_its_cookie(given: Given) {
+    let world = given.world().await;
+    let clock = world.clock.clone();
+    let slow = async move |session| {
+        clock.advance(Duration::from_secs(1));
+        insert_1(session).await
+    };
+
+    let response = world.play(Browser::default().request(), slow).await;
+    let [cookie, spare] = [0, 1].map(|at| set_cookies(&response)[at].split_once("Max-Age"));
+    assert_eq!(spare.unwrap().1, cookie.unwrap().1);
 }
 
 /// SECURITY 35
