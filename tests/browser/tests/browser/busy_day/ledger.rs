@@ -17,10 +17,19 @@ pub(super) enum Phase {
     Closed,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    SignIn,
+    SignOut,
+    Add,
+    Pay,
+    Refresh,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Event {
-    /// A customer has done something.
-    Action,
+    /// A customer has succeeded in a step.
+    Done(Step),
     /// A page or a reply has asked them to try again.
     Error,
     WrongfulSignOut,
@@ -34,12 +43,24 @@ pub(super) enum Event {
 
 #[derive(Debug)]
 pub(super) struct Entry {
-    pub(super) phase: Phase,
+    /// The phases in which the customer's step has begun and ended.
+    pub(super) phases: [Phase; 2],
     pub(super) event: Event,
     /// `true` if a visitor's first write was under way, whose cookie may come late.
     pub(super) has_late_cookie: bool,
     /// The customer's last steps.
     pub(super) story: String,
+}
+
+impl Entry {
+    /// Returns `true` if only today's servers can have had a part in it.
+    pub(super) fn is_todays(&self) -> bool {
+        self.phases == [Phase::Today; 2]
+    }
+
+    pub(super) const fn is_mishap(&self) -> bool {
+        !matches!(self.event, Event::Done(_) | Event::Error)
+    }
 }
 
 #[derive(Default)]
@@ -67,7 +88,7 @@ impl Ledger {
         self.entries.lock().unwrap().push(entry);
     }
 
-    /// Prints the day, and returns the mishaps.
+    /// Prints the day, and returns its entries.
     pub(super) fn close(&self, payments: &[Items]) -> Vec<Entry> {
         let paid: Items = payments.iter().flatten().copied().collect();
         let mut entries = std::mem::take(&mut *self.entries.lock().unwrap());
@@ -75,22 +96,18 @@ impl Ledger {
 
         let mut table = BTreeMap::<Phase, [usize; 6]>::new();
         for entry in &entries {
-            table.entry(entry.phase).or_default()[entry.event.column()] += 1;
+            table.entry(entry.phases[0]).or_default()[entry.event.column()] += 1;
         }
-        let mut text = "actions, errors, wrongful sign-outs, undone sign-outs, lost carts, \
+        let mut text = "steps, errors, wrongful sign-outs, undone sign-outs, lost carts, \
                         wrong orders:\n"
             .to_owned();
         for (phase, counts) in table {
             let _ = writeln!(text, "{counts:5?} {phase:?}");
         }
 
-        entries.retain(|entry| !matches!(entry.event, Event::Action | Event::Error));
-        for entry in &entries {
-            let _ = writeln!(
-                text,
-                "{:?}, {:?}: {}",
-                entry.phase, entry.event, entry.story
-            );
+        for mishap in entries.iter().filter(|entry| entry.is_mishap()) {
+            let Entry { phases, event, .. } = mishap;
+            let _ = writeln!(text, "{phases:?}, {event:?}: {}", mishap.story);
         }
         println!("{text}{} payments", payments.len());
         entries
@@ -100,7 +117,7 @@ impl Ledger {
 impl Event {
     const fn column(&self) -> usize {
         match self {
-            Self::Action => 0,
+            Self::Done(_) => 0,
             Self::Error => 1,
             Self::WrongfulSignOut => 2,
             Self::UndoneSignOut => 3,

@@ -15,10 +15,11 @@ mod site;
 use std::env;
 use std::time::Duration;
 
+use compat_data::LAST_RELEASE;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
-use self::ledger::{Event, Ledger, Phase};
+use self::ledger::{Entry, Event, Ledger, Phase, Step};
 use self::phone::Phone;
 use self::shop::Items;
 use self::shopper::Shopper;
@@ -69,21 +70,34 @@ async fn play() {
     chromium.close().await;
 
     let payments = site.payments().await;
-    let mut mishaps = ledger.close(&payments);
+    let entries = ledger.close(&payments);
     let items: Vec<u32> = payments.iter().flatten().copied().collect();
-    assert!(!items.is_empty());
     assert_eq!(
         items.len(),
         Items::from_iter(items.clone()).len(),
-        "{payments:?}"
+        "doubled"
     );
 
-    // The last release lets a visitor's late cookie replace the one that the browser has by then.
-    mishaps.retain(|mishap| {
-        let is_replaced = matches!(mishap.event, Event::WrongfulSignOut | Event::LeftCart(_));
-        !(is_replaced && mishap.has_late_cookie && mishap.phase != Phase::Today)
-    });
-    assert!(mishaps.is_empty(), "{mishaps:#?}");
+    for step in [
+        Step::SignIn,
+        Step::SignOut,
+        Step::Add,
+        Step::Pay,
+        Step::Refresh,
+    ] {
+        let is_done = |entry: &Entry| entry.is_todays() && entry.event == Event::Done(step);
+        assert!(entries.iter().any(is_done), "{step:?} has never worked");
+    }
+    for mishap in entries.iter().filter(|entry| entry.is_mishap()) {
+        assert!(is_for_lack_of_spares(mishap), "{mishap:?}");
+    }
+}
+
+/// Release 15 neither sets nor reads the spare cookies that undo the harm of a late cookie.
+fn is_for_lack_of_spares(mishap: &Entry) -> bool {
+    assert_eq!(LAST_RELEASE, "97dd8818", "delete this exception");
+    let is_replaced = matches!(mishap.event, Event::WrongfulSignOut | Event::LeftCart(_));
+    is_replaced && mishap.has_late_cookie && !mishap.is_todays()
 }
 
 async fn operate(mut site: Site, ledger: &Ledger) -> Site {
@@ -97,6 +111,8 @@ async fn operate(mut site: Site, ledger: &Ledger) -> Site {
 
     ledger.begin(Phase::Rollback);
     deploy(&mut site, Version::LastRelease).await;
+    sleep(calm()).await;
+
     ledger.begin(Phase::Closed);
     site
 }
@@ -105,17 +121,17 @@ async fn suffer_outages(site: &mut Site) {
     sleep(calm()).await;
     site.stall_database().await;
     sleep(calm()).await;
-    site.kill_redis_master();
+    site.kill_redis_master().await;
     sleep(calm()).await;
 }
 
 async fn deploy(site: &mut Site, version: Version) {
-    // Steps that have begun in the last phase end first.
-    sleep(calm() / 2).await;
-    for index in [0, 1] {
-        site.replace(index, version);
-        sleep(calm()).await;
-    }
+    site.replace(0, version);
+    sleep(calm()).await;
+    site.replace(1, version);
+
+    // Customers have yet to notice what the replaced server has done last.
+    sleep(Duration::from_secs(3)).await;
 }
 
 fn calm() -> Duration {

@@ -7,7 +7,7 @@ use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use tokio::time::sleep;
 
-use super::ledger::{Entry, Event, Ledger, Phase};
+use super::ledger::{Entry, Event, Ledger, Phase, Step};
 use crate::TIMEOUT;
 
 const PAUSE: Duration = Duration::from_millis(300);
@@ -44,7 +44,6 @@ impl<'a> Phone<'a> {
         let mut tokens = self.sign_in().await;
 
         while self.ledger.phase() != Phase::Closed {
-            self.note(Event::Action, "");
             sleep(PAUSE).await;
 
             if rng.u8(..40) == 0 {
@@ -56,7 +55,10 @@ impl<'a> Phone<'a> {
                     self.refresh(&tokens).await;
                 }
                 tokens = match self.refresh(&tokens).await {
-                    Some(next) => next,
+                    Some(next) => {
+                        self.note(Event::Done(Step::Refresh), "");
+                        next
+                    }
                     None => {
                         self.note(Event::WrongfulSignOut, "cannot refresh");
                         self.sign_in().await
@@ -116,7 +118,7 @@ impl<'a> Phone<'a> {
 
     fn note(&self, event: Event, story: &str) {
         self.ledger.add(Entry {
-            phase: self.ledger.phase(),
+            phases: [self.ledger.phase(); 2],
             event,
             has_late_cookie: false,
             story: format!("{}'s phone {story}", self.name),

@@ -7,7 +7,7 @@ use fastrand::Rng;
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::ledger::{Entry, Event, Ledger, Phase};
+use super::ledger::{Entry, Event, Ledger, Phase, Step};
 use super::shop::Items;
 use crate::any_tab::AnyTab;
 
@@ -63,7 +63,6 @@ impl<'a, T: AnyTab> Shopper<'a, T> {
     pub(super) async fn shop(mut self) {
         let mut item = self.look().await;
         while self.phase != Phase::Closed {
-            self.note(Event::Action);
             if self.other_page.is_none() && self.rng.bool() {
                 self.open_product().await;
             }
@@ -92,7 +91,11 @@ impl<'a, T: AnyTab> Shopper<'a, T> {
     }
 
     async fn sign_in(&mut self) {
-        self.is_signed_in = self.press("#sign-in").await.then_some(true);
+        self.is_signed_in = None;
+        if self.press("#sign-in").await {
+            self.is_signed_in = Some(true);
+            self.note(Event::Done(Step::SignIn));
+        }
     }
 
     /// After an error, they try until it works.
@@ -102,11 +105,13 @@ impl<'a, T: AnyTab> Shopper<'a, T> {
         }
         self.is_signed_in = Some(false);
         self.cart.clear();
+        self.note(Event::Done(Step::SignOut));
     }
 
     async fn add(&mut self, item: u32) {
         if self.press("#add").await {
             self.cart.insert(item);
+            self.note(Event::Done(Step::Add));
         }
     }
 
@@ -126,8 +131,11 @@ impl<'a, T: AnyTab> Shopper<'a, T> {
         }
 
         let is_at_bank = self.text_of("#pay").await.is_some();
-        if is_at_bank && self.press("#pay").await && self.items_in("#paid").await != reviewed {
-            self.note(Event::WrongOrder);
+        if is_at_bank && self.press("#pay").await {
+            self.note(match self.items_in("#paid").await == reviewed {
+                true => Event::Done(Step::Pay),
+                false => Event::WrongOrder,
+            });
         }
     }
 
@@ -224,7 +232,7 @@ impl<'a, T: AnyTab> Shopper<'a, T> {
     fn note(&self, event: Event) {
         let steps = Vec::from(self.story.clone()).join(", ");
         self.ledger.add(Entry {
-            phase: self.phase,
+            phases: [self.phase, self.ledger.phase()],
             event,
             has_late_cookie: self.has_late_cookie,
             story: format!("{} {steps}", self.name),

@@ -112,9 +112,13 @@ impl Site {
         block_in_place(|| self.postgres.resume());
     }
 
-    /// The sentinels then choose a replica.
-    pub(super) fn kill_redis_master(&mut self) {
-        block_in_place(|| self.redis.master().kill());
+    /// The sentinels then choose a replica. The master hangs first, so that the replicas have all
+    /// that it has acknowledged: no application could make up for the rest.
+    pub(super) async fn kill_redis_master(&mut self) {
+        let master = self.redis.master();
+        assert_eq!(master.ask(&["CLIENT", "PAUSE", "60000", "WRITE"]), "OK");
+        sleep(Duration::from_millis(300)).await;
+        block_in_place(|| master.kill());
     }
 
     /// Returns the items of each payment.
