@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use session_core::SessionError;
 use session_core::adapter::{CookieAction, HandlerOutcome, Presented};
+use session_core::{SessionError, SessionHandle};
 use session_http::{CookieOptions, PreviousCookie};
 
 use crate::browser::{Browser, Gateway};
@@ -18,7 +18,7 @@ pub(super) fn cases() -> Vec<Case> {
         a_program_gets_one_cookie,
         the_images_of_a_page_share_one_spare,
         a_visitors_spare_lasts_a_day,
-        the_spare_of_a_slow_first_write_lasts_as_long_as_its_cookie,
+        slow_first_writes_share_a_spare_that_lasts_as_long_as_their_cookie,
         a_spare_counts_only_beside_the_cookie,
         no_spare_undoes_a_sign_out_on_a_server_of_the_last_release,
         the_spares_of_a_former_form_are_removed_with_it,
@@ -83,17 +83,21 @@ async fn a_visitors_spare_lasts_a_day(given: Given) {
 }
 
 /// That cookie may have replaced a remembered user's, whose spare counts only beside this one.
-async fn the_spare_of_a_slow_first_write_lasts_as_long_as_its_cookie(given: Given) {
+async fn slow_first_writes_share_a_spare_that_lasts_as_long_as_their_cookie(given: Given) {
     let world = given.world().await;
     let clock = world.clock.clone();
-    let slow = async move |session| {
+    let slow = async move |session: SessionHandle| {
+        session.update("n", |_: Option<u32>| 1).await?;
         clock.advance(Duration::from_secs(1));
-        insert_1(session).await
+        Ok::<_, SessionError>(StatusCode::OK)
     };
 
     let response = world.play(Browser::default().request(), slow).await;
-    let [cookie, spare] = [0, 1].map(|at| set_cookies(&response)[at].split_once("Max-Age"));
-    assert_eq!(spare.unwrap().1, cookie.unwrap().1);
+    let [cookie, own, shared, _] = set_cookies(&response)[..] else {
+        panic!("{:?}", response.headers());
+    };
+    assert!(own.ends_with("; Max-Age=86400"), "{own}");
+    assert_eq!(shared, cookie.replace("-id=", "-id-00000001="));
 }
 
 /// SECURITY 35
