@@ -82,7 +82,7 @@ async fn a_visitors_spare_lasts_a_day(given: Given) {
     assert!(browser.max_age > Some(86_400));
 }
 
-/// That cookie may have replaced a remembered user's, whose spare counts only beside this one.
+/// A late cookie may replace a remembered user's, whose spare then counts only beside this spare.
 async fn slow_first_writes_share_a_spare_that_lasts_as_long_as_their_cookie(given: Given) {
     let world = given.world().await;
     let clock = world.clock.clone();

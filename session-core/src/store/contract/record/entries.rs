@@ -45,7 +45,8 @@ impl<'a> Entries<'a> {
         let mut last = None;
         let mut end = 0;
         for row in entries.table.as_chunks::<ROW>().0 {
-            let (name_end, value_end) = (u32_at(row, 0), u32_at(row, 4));
+            let name_end = u32_at(row, 0);
+            let value_end = u32_at(row, 4);
             if name_end < end || value_end < name_end {
                 return Err(Corrupt("overlapping entries"));
             }

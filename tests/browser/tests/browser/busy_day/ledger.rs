@@ -1,4 +1,4 @@
-//! What the shop's customers have seen during the day.
+//! The ledger of the customers' steps, errors and mishaps during the day.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -44,7 +44,8 @@ fn nobody_loses_a_session_a_cart_or_an_order() {
 #[tokio::main]
 async fn play() {
     let site = Site::start(&USERS).await;
-    let (chromium, firefox) = (Chromium::start().await, Firefox::start().await);
+    let chromium = Chromium::start().await;
+    let firefox = Firefox::start().await;
     let url = site.url.clone();
     let ledger: &Ledger = Box::leak(Box::default());
 
