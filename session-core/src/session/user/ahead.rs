@@ -16,6 +16,8 @@ use futures_util::FutureExt as _;
 use crate::name::Subject;
 use crate::session::request::early_failure::EarlyFailure;
 use crate::session::request::handle::SessionHandle;
+use crate::session::request::state::State;
+use crate::session::stored::live::Live;
 
 impl SessionHandle {
     /// Loads the session and its user, if the application has [`Users`](crate::Users). This is no
@@ -40,23 +42,20 @@ impl SessionHandle {
     /// Returns `None` if it has stopped early.
     async fn load_session_and_users(&self) -> Option<()> {
         // An `update` may need no load of the session at all.
-        let live = match self.copy_of_last_write() {
-            Some(copy) => copy,
+        let (actor, user) = match self.copy_of_last_write() {
+            Some(copy) => self.state(|state| begin_loading_users(state, Some(&copy))),
             None => {
                 let error = self.peek().await.err();
                 self.state(|state| {
                     state.notes.failed_ahead = error.map(EarlyFailure::new);
-                    state.live().cloned()
-                })?
+                    begin_loading_users(state, None)
+                })
             }
-        };
+        }?;
 
-        self.state(|state| state.users.begin_ahead_of(live.id, &live.record));
-
-        if let Some(actor) = live.actor() {
+        if let Some(actor) = &actor {
             self.user_in_this_task(actor).await?;
         }
-        let user = Subject::new(live.subject()?).ok()?;
         self.user_in_this_task(&user).await
     }
 
@@ -71,4 +70,17 @@ impl SessionHandle {
         let known = self.while_connected(load).await?;
         known.ok()?.ok().map(drop)
     }
+}
+
+/// Returns the impersonator and the user of a cached `copy`, or else of the loaded session.
+fn begin_loading_users(
+    state: &mut State,
+    copy: Option<&Live>,
+) -> Option<(Option<Subject>, Subject)> {
+    let live = copy.or(state.live())?;
+    let actor = live.actor().cloned();
+    let user = Subject::new(live.subject()?).ok()?;
+
+    state.users.begin_ahead_of(live.id, live.record.revision());
+    Some((actor, user))
 }

@@ -71,11 +71,16 @@ impl SessionHandle {
             refuse_in_hook()?;
         }
 
+        let is_checked = |state: &mut State| !has_hook || passes_now(state);
+        if self.state(|state| !state.needs_revalidation() && is_checked(state)) {
+            return Ok(());
+        }
+
         // Both are boxed, so that the futures of handlers stay small.
         if self.state(|state| state.needs_revalidation()) {
             Box::pin(self.revalidate()).await;
         }
-        if has_hook && !self.state(passes_now) {
+        if !self.state(is_checked) {
             let check = self.clone().check_once().boxed();
             self.opened().loading_user.run(check).await?;
         }

@@ -101,9 +101,9 @@ impl LoadedUsers {
     }
 
     /// Records that the users of this session are about to be loaded, unless some already are.
-    pub(super) fn begin_ahead_of(&mut self, id: SessionId, record: &Record) {
+    pub(super) fn begin_ahead_of(&mut self, id: SessionId, revision: Revision) {
         if self.by_id.is_empty() {
-            self.ahead_of = Some((id, record.revision()));
+            self.ahead_of = Some((id, revision));
         }
     }
 

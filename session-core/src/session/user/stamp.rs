@@ -44,7 +44,7 @@ impl Stamp {
         let stored = record
             .get_bytes(STAMP)
             .and_then(|text| text.strip_circumfix(br#"{"digest":""#, br#""}"#));
-        stored == Some(digest.as_str().as_bytes())
+        stored == Some(digest.as_bytes())
     }
 
     /// Returns `true` if a session is bound to another stamp than the current one.
