@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use http::StatusCode;
+use http::{Response, StatusCode, request};
+use hyper::body::Incoming;
 use session_core::{SessionError, SessionHandle, SignIn};
 use test_intercept::{Fault, Verb};
 
@@ -17,6 +18,10 @@ pub(super) fn cases() -> Vec<Case> {
         all_first_writes_of_a_visitor_are_kept,
         two_sessions_that_disagree_are_not_mixed,
         a_slow_first_write_does_not_replace_a_cart,
+        a_handler_that_is_slow_after_its_first_write_does_not_replace_a_cart,
+        a_slow_first_write_succeeds_although_the_store_fails_afterwards,
+        slow_images_before_and_after_a_sign_in_sign_nobody_out,
+        an_image_that_restores_the_cookie_of_a_cart_leaves_it_its_spare,
         the_spares_of_a_burst_are_removed,
         a_page_is_served_while_two_sessions_cannot_be_joined,
         a_first_write_leaves_the_cookie_of_a_sign_in_alone,
@@ -92,21 +97,97 @@ async fn two_sessions_that_disagree_are_not_mixed(given: Given) {
     assert_eq!(browser.play(&world, read_n).await, "Some(2)");
 }
 
+/// Plays a request that leaves without a cookie, and whose handler takes a second to write.
+async fn slow_first_write(
+    world: &World,
+    request: fn(&Browser) -> request::Builder,
+) -> Response<Incoming> {
+    let clock = world.clock.clone();
+    let slow = async move |session| {
+        clock.advance(Duration::from_secs(1));
+        insert_1(session).await
+    };
+    world.play(request(&Browser::default()), slow).await
+}
+
 async fn a_slow_first_write_does_not_replace_a_cart(given: Given) {
     let world = given.world().await;
     for request in [Browser::request, Browser::image] {
-        let first = || request(&Browser::default());
         let mut browser = Browser::default();
-        browser.receive(&world.play(first(), insert_2).await);
-
-        let clock = world.clock.clone();
-        let slow = async move |session| {
-            clock.advance(Duration::from_secs(1));
-            insert_1(session).await
-        };
-        browser.receive(&world.play(first(), slow).await);
+        browser.receive(&world.play(request(&browser), insert_2).await);
+        browser.receive(&slow_first_write(&world, request).await);
         assert_eq!(browser.play(&world, read_n).await, "Some(2)");
     }
+}
+
+async fn a_handler_that_is_slow_after_its_first_write_does_not_replace_a_cart(given: Given) {
+    let world = given.world().await;
+    for status in [StatusCode::OK, StatusCode::INTERNAL_SERVER_ERROR] {
+        let mut browser = first_writes(&world, &[&[("n", 2)]]).await;
+
+        let clock = world.clock.clone();
+        let slow = async move |session: SessionHandle| -> Done {
+            session.update("n", |_: Option<u32>| 1).await?;
+            clock.advance(Duration::from_secs(1));
+            Ok(status)
+        };
+        browser.receive(&world.play(Browser::default().request(), slow).await);
+        assert_eq!(browser.play(&world, read_n).await, "Some(2)", "{status}");
+    }
+}
+
+async fn a_slow_first_write_succeeds_although_the_store_fails_afterwards(given: Given) {
+    let world = given.world().await;
+    let clock = world.clock.clone();
+    let store = world.store.clone();
+    let slow = async move |session: SessionHandle| -> Done {
+        session.update("n", |_: Option<u32>| 1).await?;
+        clock.advance(Duration::from_secs(1));
+        store.fail_all(&[Verb::Apply], Fault::Refused);
+        Ok(StatusCode::OK)
+    };
+
+    let mut browser = Browser::default();
+    browser.play(&world, slow).await;
+    world.store.heal();
+    assert_eq!(browser.play(&world, read_n).await, "Some(1)");
+}
+
+async fn slow_images_before_and_after_a_sign_in_sign_nobody_out(given: Given) {
+    let world = given.world().await;
+    let first = slow_first_write(&world, Browser::image).await;
+    let second = slow_first_write(&world, Browser::image).await;
+
+    let mut browser = Browser::default();
+    let signed_in = world.play(browser.request(), as_alice).await;
+    browser.receive(&first);
+    browser.receive(&signed_in);
+
+    // By the time this page arrives, the images' spare is that of the second.
+    let page = world.request(browser.send(get("/greet"))).await;
+    browser.receive(&second);
+    browser.receive(&page);
+    assert_settled(&world, &mut browser, Some("alice")).await;
+}
+
+async fn an_image_that_restores_the_cookie_of_a_cart_leaves_it_its_spare(given: Given) {
+    let world = given.world().await;
+    let mut browser = first_writes(&world, &[&[("n", 2)]]).await;
+    let first = slow_first_write(&world, Browser::image).await;
+    let last = slow_first_write(&world, Browser::image).await;
+    let cart = browser.cookie();
+
+    browser.receive(&first);
+    let clock = world.clock.clone();
+    let slow_read = async move |session| {
+        clock.advance(Duration::from_secs(1));
+        read_n(session).await
+    };
+    browser.receive(&world.play(browser.image(), slow_read).await);
+    assert_eq!(browser.cookie(), cart);
+
+    browser.receive(&last);
+    assert_eq!(browser.play(&world, read_n).await, "Some(2)");
 }
 
 async fn the_spares_of_a_burst_are_removed(given: Given) {
@@ -223,10 +304,18 @@ async fn a_cookie_that_is_four_renewals_late_signs_nobody_out(given: Given) {
 
 async fn a_renewal_in_doubt_signs_nobody_out(given: Given) {
     let world = given.world().await;
-    for fault in [Fault::AnswerLost, Fault::CallLost] {
+    for (fault, has_late_cookie) in [
+        (Fault::AnswerLost, false),
+        (Fault::AnswerLost, true),
+        (Fault::CallLost, false),
+        (Fault::CallLost, true),
+    ] {
         let mut browser = Browser::default();
         browser.play(&world, as_alice).await;
         assert_settled(&world, &mut browser, Some("alice")).await;
+        if has_late_cookie {
+            browser.receive(&slow_first_write(&world, Browser::request).await);
+        }
 
         // The server cannot find out whether the store has taken the write.
         let store = world.store.clone();
