@@ -50,7 +50,7 @@ pub(crate) async fn home(
         }
         section.card aria-labelledby="cart-title" {
             h2 #cart-title { "Your cart" }
-            (cart_table(&cart))
+            (cart_table(&visitor, &cart))
         }
     };
 
@@ -100,10 +100,13 @@ fn shelf() -> Html {
     }
 }
 
-fn cart_table(cart: &Cart) -> Html {
+fn cart_table(visitor: &Visitor, cart: &Cart) -> Html {
     html! {
         @if shop::lines(cart).next().is_none() {
-            p.hint #empty { "Your cart is empty. Anything you add is kept when you sign in." }
+            p.hint #empty {
+                "Your cart is empty."
+                @if visitor.subject().is_none() { " Anything you add is kept when you sign in." }
+            }
         } @else {
             table {
                 thead {

@@ -71,7 +71,7 @@ async fn a_visitor_shops_signs_in_orders_and_signs_out() {
     assert_eq!(client.cart().await, json!({"assam": 2}));
 
     let shop = send(&client, "/check-out", "").await;
-    assert!(shop.contains("Thank you!") && shop.contains("Your cart is empty. Anything"));
+    assert!(shop.contains("Thank you!") && shop.contains("Your cart is empty.</p>"));
     let shop = send(&client, "/sign-out", "").await;
     assert!(shop.contains("You are signed out") && !shop.contains("alice"));
     assert_eq!(client.cookie(), None);
