@@ -172,22 +172,26 @@ async fn slow_images_before_and_after_a_sign_in_sign_nobody_out(given: Given) {
 
 async fn an_image_that_restores_the_cookie_of_a_cart_leaves_it_its_spare(given: Given) {
     let world = given.world().await;
-    let mut browser = first_writes(&world, &[&[("n", 2)]]).await;
-    let first = slow_first_write(&world, Browser::image).await;
-    let last = slow_first_write(&world, Browser::image).await;
-    let cart = browser.cookie();
+    for request in [Browser::request, Browser::image] {
+        let mut browser = Browser::default();
+        browser.receive(&world.play(request(&browser), insert_2).await);
+        let cart = browser.cookie();
 
-    browser.receive(&first);
-    let clock = world.clock.clone();
-    let slow_read = async move |session| {
-        clock.advance(Duration::from_secs(1));
-        read_n(session).await
-    };
-    browser.receive(&world.play(browser.image(), slow_read).await);
-    assert_eq!(browser.cookie(), cart);
+        let first = slow_first_write(&world, Browser::image).await;
+        let last = slow_first_write(&world, Browser::image).await;
+        browser.receive(&first);
 
-    browser.receive(&last);
-    assert_eq!(browser.play(&world, read_n).await, "Some(2)");
+        let clock = world.clock.clone();
+        let slow_read = async move |session| {
+            clock.advance(Duration::from_secs(1));
+            read_n(session).await
+        };
+        browser.receive(&world.play(browser.image(), slow_read).await);
+        assert_eq!(browser.cookie(), cart);
+
+        browser.receive(&last);
+        assert_eq!(browser.play(&world, read_n).await, "Some(2)");
+    }
 }
 
 async fn the_spares_of_a_burst_are_removed(given: Given) {
