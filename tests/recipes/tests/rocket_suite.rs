@@ -17,6 +17,7 @@ const UNSUPPORTED: &[&str] = &[
     "a_customer_is_no_administrator",
     "a_cookie_opens_nothing_under_the_name_of_another",
     "each_layer_signs_in_and_out_by_its_own_cookie",
+    "each_layer_has_spares_of_its_own",
     "stricter_csrf_protection_inside_counts_for_its_routes",
     "a_token_of_the_outer_layer_opens_nothing_inside",
     "a_layer_in_a_nested_router_has_sessions_under_its_cookies_path",
