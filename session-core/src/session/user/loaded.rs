@@ -35,15 +35,17 @@ impl LoadedUsers {
     /// Forgets the users, and a check that has passed. A refusal holds for the whole request.
     pub(super) fn forget(&mut self) {
         self.by_id.clear();
+        self.ahead_of = None;
         self.checked
             .take_if(|(_, checked)| *checked == Checked::Valid);
     }
 
-    /// A failure stays. Its handler may have waited all this time for a connection, and would now
-    /// hold that while it waits for another.
+    /// A failure of the load ahead stays. Its handler may have waited all this time for a
+    /// connection, and would now hold that while it waits for another.
     pub(super) fn forget_if_older_than(&mut self, age: Duration) {
         let is_old = self.age().is_some_and(|own| own >= age);
-        if is_old && self.by_id.iter().all(|(_, loaded)| loaded.is_ok()) {
+        let has_failed = self.by_id.iter().any(|(_, loaded)| loaded.is_err());
+        if is_old && !(has_failed && self.ahead_of.is_some()) {
             self.forget();
         }
     }
