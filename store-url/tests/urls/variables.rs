@@ -198,6 +198,11 @@ async fn a_url_without_a_host_finds_its_server_as_psql_does() {
             &[("PGREQUIRESSL", "1")],
             "does not support TLS",
         ),
+        (
+            format!("127.0.0.1:{port}"),
+            &[("PGREQUIRESSL", "1"), ("PGSSLMODE", "disable")],
+            CONNECTS,
+        ),
     ] {
         let printed = connect(&format!("{login}{rest}"), variables);
         assert!(
