@@ -27,6 +27,8 @@ pub(crate) struct LoadedUsers {
     loaded_at: Option<Instant>,
     /// The session whose users were loaded ahead, with the stamp that it had just before.
     ahead_of: Option<(SessionId, Revision)>,
+    /// `true` if they were loaded before the handler began, by `load_ahead` or a middleware.
+    predate_handler: bool,
     /// The session that was checked against these users, and the result.
     checked: Option<(SessionId, Checked)>,
 }
@@ -35,17 +37,17 @@ impl LoadedUsers {
     /// Forgets the users, and a check that has passed. A refusal holds for the whole request.
     pub(super) fn forget(&mut self) {
         self.by_id.clear();
-        self.ahead_of = None;
+        self.predate_handler = false;
         self.checked
             .take_if(|(_, checked)| *checked == Checked::Valid);
     }
 
-    /// A failure of the load ahead stays. Its handler may have waited all this time for a
+    /// A failure from before the handler stays: the handler may have waited all this time for a
     /// connection, and would now hold that while it waits for another.
     pub(super) fn forget_if_older_than(&mut self, age: Duration) {
         let is_old = self.age().is_some_and(|own| own >= age);
         let has_failed = self.by_id.iter().any(|(_, loaded)| loaded.is_err());
-        if is_old && !(has_failed && self.ahead_of.is_some()) {
+        if is_old && !(has_failed && self.predate_handler) {
             self.forget();
         }
     }
@@ -104,6 +106,7 @@ impl LoadedUsers {
 
     /// Records that the users of this session are about to be loaded, unless some already are.
     pub(super) fn begin_ahead_of(&mut self, id: SessionId, revision: Revision) {
+        self.predate_handler = true;
         if self.by_id.is_empty() {
             self.ahead_of = Some((id, revision));
         }
