@@ -79,26 +79,26 @@ pub(super) async fn on_own_thread<T: Send + 'static>(
 async fn compare<C: Client>(group: &[Case], length: HttpLength, seed: u64) -> Vec<SiteRow> {
     let (route, shape, tier) = group[0].0.group();
     eprintln!("{HTTP}: {route}, {}, {tier:?}", shape.name());
-    let mut requests = Vec::new();
-    for case in group {
+
+    let mut loads = Vec::new();
+    for case @ (_, address) in group {
         // On many connections, which also fills the site's pool before the first round.
         let users = length
             .sessions
             .max(length.connections)
             .div_ceil(CONNECTIONS);
         let signed_in = join_all((0..CONNECTIONS).map(|_| sign_in::<C>(case, users))).await;
-        requests.push(signed_in.into_iter().flatten().collect());
-    }
-    // Only now, because actix-web closes a connection that is idle for five seconds.
-    let mut loads = Vec::new();
-    for ((_, address), requests) in group.iter().zip(requests) {
+        let requests = signed_in.into_iter().flatten().collect();
+
         let load = Load::<C>::connect(*address, length.connections, requests).await;
         loads.push((load, Vec::new()));
     }
+
     for at in turns(loads.len(), length.rounds, seed) {
         let (load, rounds) = &mut loads[at];
         rounds.push(load.run(length.turn).await);
     }
+
     let rows = group
         .iter()
         .zip(loads)
