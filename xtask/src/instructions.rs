@@ -9,10 +9,10 @@ use crate::{bench, process};
 /// What the layer adds to each request, as a multiple of the bare router's instructions. Lower a
 /// figure when its request gets cheaper; raise it only for a cost that is worth it.
 const RECORDED: [(&str, f64); 4] = [
-    ("/ignore", 0.92),
-    ("/read", 3.11),
-    ("/count", 4.04),
-    ("/user/read", 3.97),
+    ("/ignore", 0.88),
+    ("/read", 2.87),
+    ("/count", 3.71),
+    ("/user/read", 3.62),
 ];
 
 /// The growth at which the step fails.
