@@ -36,8 +36,7 @@ pub(crate) struct LoadedUsers {
 impl LoadedUsers {
     /// Forgets the users, and a check that has passed. A refusal holds for the whole request.
     pub(super) fn forget(&mut self) {
-        self.by_id.clear();
-        self.predate_handler = false;
+        self.clear();
         self.checked
             .take_if(|(_, checked)| *checked == Checked::Valid);
     }
@@ -72,17 +71,19 @@ impl LoadedUsers {
     }
 
     pub(super) fn insert(&mut self, id: &Subject, loaded: Result<Option<User>, SessionError>) {
-        self.remove(id);
+        self.by_id.retain(|(own, _)| own != id);
         self.by_id.push((id.clone(), loaded));
     }
 
     pub(super) fn remove(&mut self, id: &Subject) {
         self.by_id.retain(|(own, _)| own != id);
+        self.predate_handler &= !self.by_id.is_empty();
     }
 
     /// Forgets the users, but not their check.
     pub(super) fn clear(&mut self) {
         self.by_id.clear();
+        self.predate_handler = false;
     }
 
     /// Forgets all but the users whom the hook has not found.
