@@ -61,9 +61,15 @@ async fn until_polled(sentinel: &RedisServer) {
 }
 
 async fn until_written_to(store: &RedisStore, master: &RedisServer) {
+    // A sentinel disconnects the clients of a server that it reconfigures, so this query may fail.
+    let has = |id| {
+        let mut client = redis::Client::open(master.url()).unwrap();
+        let exists = redis::cmd("EXISTS").arg(key(id)).query(&mut client);
+        exists.unwrap_or(false)
+    };
+
     eventually("the store follows", async || {
-        let created = try_visitor(store).await;
-        created.is_ok_and(|id| master.ask(&["EXISTS", &key(id)]) == "1")
+        try_visitor(store).await.is_ok_and(has)
     })
     .await;
 }
